@@ -42,145 +42,41 @@ test("an interface's address is the one that Consul takes", async () => {
 	});
 });
 
-const rootMount = '1 0 8:1 / / rw - ext4 /dev/sda1 rw\n';
-const nfsMount = '2 1 0:9 / /var/lib/nova/instances rw shared:1 - nfs4 nas:/vms rw\n';
-const libvirt = (lines: string) => `[libvirt]\n${lines}\n`;
-const onNas = { kind: 'shared', store: 'nas:/vms' };
-const [onNfs3, onNfs] = [
-	{ ...onNas, nfs: 3 },
-	{ ...onNas, nfs: 4 },
-];
-const local = { kind: 'local' };
-
-for (const [what, conf, mounts, expected] of [
-	[
-		'in Ceph',
-		libvirt('images_type = rbd\nimages_rbd_pool = vms'),
-		rootMount,
-		{ kind: 'shared', store: 'the pool vms of /etc/ceph/ceph.conf' },
-	],
-	['in files on a local disk', libvirt('images_type = raw'), rootMount, local],
-	['in files on NFS', '[DEFAULT]\ninstances_path = $state_path/instances', nfsMount, onNfs],
-	['on NFS 3', '', nfsMount.replace('nfs4', 'nfs'), onNfs3],
-	['on NFS without locks', '', nfsMount.replace(/nfs4(.*)/, 'nfs$1,nolock'), onNas],
-	[
-		'beside a mount of NFS',
-		'[DEFAULT]\ninstances_path = /var/lib/nova/instances2',
-		nfsMount,
-		local,
-	],
-	['in LVM despite a mount of NFS', libvirt('images_type = lvm'), nfsMount, local],
-	['at a path that is not understood', '[DEFAULT]\ninstances_path = $x/y', '', { kind: 'unknown' }],
-	[
-		'in files while nova-compute is stopped',
-		'',
-		null,
-		{ kind: 'files', path: '/var/lib/nova/instances' },
-	],
-] as const) {
-	test(`disks ${what} are ${expected.kind}`, async () => {
-		const dir = writeTree({
-			'kolla/nova-compute/nova.conf': conf,
-			'proc/7/cmdline': `python3\0/usr/bin/${mounts === null ? 'other' : 'nova-compute'}\0`,
-			'proc/7/environ': '',
-			'proc/7/mountinfo': `${rootMount}${mounts ?? ''}`,
-		});
-		const args = [dir, join(dir, 'kolla'), 'compute'];
-		const [disks] = await runScript('read_openstack.py', args, { HOSTMONITOR_PROC: `${dir}/proc` });
-		assert.deepEqual(disks.value, expected);
-	});
-}
-
 const setting = (service: string, key: string, value: unknown, hosts: string[], more = {}) => ({
 	...{ service, key, value, hosts, file: 'f' },
 	...more,
 });
-const disksOf = (value: object, ...hosts: string[]) =>
-	setting('nova-compute', 'disks', value, hosts);
-const inCeph = (pool: string, ...hosts: string[]) =>
-	disksOf({ kind: 'shared', store: pool }, ...hosts);
-const files = { kind: 'files', path: '/n/instances' };
-const inPoolA = { disk_stores: ['a'] };
-const verified = { shared_disks_verified: true, ...inPoolA };
+const onNas = { service: 'nova-compute', kind: 'files', path: 'nas:/vms', hosts: ['h1'] };
+const verified = { shared_disks_verified: true, disk_stores: ['nas:/vms'] };
 
-/** What the inventory says of h1 and h2, what was found, and what follows. `earlier` leaves h2 out. */
+/** What was found, what follows, and what is installed. With that, h2 is left out. test_storage.py has the rules. */
 const clouds = [
 	[
-		'nova.conf beats an inventory without Ceph',
-		'local',
-		[inCeph('a', 'h1', 'h2')],
-		'shared',
-		verified,
-	],
-	[
-		'one host has local disks',
-		'ceph',
-		[inCeph('a', 'h1'), disksOf(local, 'h2')],
-		'local',
-		{ local_disks: ['h2'], ...inPoolA },
-	],
-	['one host has files', 'ceph', [inCeph('a', 'h1'), disksOf(files, 'h2')], '', inPoolA],
-	['one host has no nova.conf', 'ceph', [inCeph('a', 'h1')], '', inPoolA],
-	[
-		'the hosts use two pools',
-		'ceph',
-		[inCeph('a', 'h1'), inCeph('b', 'h2')],
-		'',
-		{ disk_stores: ['a', 'b'] },
-	],
-	[
-		'one export is mounted with two versions',
-		'local',
-		[disksOf(onNfs, 'h1'), disksOf(onNfs3, 'h2')],
-		'shared',
-		{ ...verified, disk_stores: ['nas:/vms (NFS 3)'] },
-	],
-	[
-		'--limit meets an export that was stored without its version',
-		'local',
-		[disksOf(onNfs, 'h1')],
-		'shared',
-		{ ...verified, disk_stores: ['nas:/vms (NFS 4)'] },
-		{ vm_disks: 'shared', nova: { ...verified, disk_stores: ['nas:/vms'] } },
-	],
-	['NFS is declared, and not seen', 'nfs:/n/instances', [disksOf(files, 'h1', 'h2')], 'shared', {}],
-	[
 		'--limit keeps what was verified',
-		'ceph',
-		[inCeph('a', 'h1')],
+		[],
 		'shared',
 		verified,
-		{ vm_disks: 'shared', nova: verified },
-	],
-	[
-		'--limit adds a host with another pool',
-		'ceph',
-		[inCeph('b', 'h1')],
-		'',
-		{ disk_stores: ['a', 'b'] },
 		{ vm_disks: 'shared', nova: verified },
 	],
 	[
 		'--limit keeps local disks',
-		'ceph',
-		[inCeph('a', 'h1')],
+		[],
 		'local',
-		{ local_disks: ['h2'], ...inPoolA },
+		{ local_disks: ['h2'], disk_stores: ['nas:/vms'] },
 		{ vm_disks: 'local', nova: { local_disks: ['h2'] } },
 	],
 	[
-		'what no API shows is handed on',
-		'local',
+		'a host is not read, and what no API shows is handed on',
 		[
 			setting('nova-api', 'service_down_time', 300, ['h1']),
 			setting('nova-compute', 'resume_guests_state_on_host_boot', true, ['h2']),
 		],
-		'local',
-		{ service_down_time: '300s', resumes_guests: ['h2'] },
+		'',
+		{ service_down_time: '300s', resumes_guests: ['h2'], disk_stores: ['nas:/vms'] },
 	],
 ] as const;
 
-clouds.forEach(([what, declared, found, vm_disks, nova, earlier], index) => {
+clouds.forEach(([what, found, vm_disks, nova, earlier], index) => {
 	test(`vm_disks is ${vm_disks || 'not set'} if ${what}`, index === 1 ? {} : slow, async () => {
 		const installed = Object.entries(earlier ?? {}).map(([k, v]) => `${k}: ${JSON.stringify(v)}\n`);
 		const dir = writeTree({ 'installed.yaml': `mode: act\n${installed.join('')}` });
@@ -199,7 +95,8 @@ clouds.forEach(([what, declared, found, vm_disks, nova, earlier], index) => {
 		const vars = {
 			hostmonitor_computes: ['h1', 'h2'],
 			_hostmonitor_openstack: [...found, ...engines, noKeyOfRoom],
-			_hostmonitor_declared_disks: { h1: declared, h2: declared },
+			_hostmonitor_declared_disks: { h1: 'shared', h2: 'shared' },
+			_hostmonitor_storage: { stores: [onNas], disks: { h1: 'shared' } },
 			_hostmonitor_installed_config: join(dir, 'installed.yaml'),
 		};
 		const msg = 'FACTS {{ _hostmonitor_nova_facts | to_json | b64encode }}';

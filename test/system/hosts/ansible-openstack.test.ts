@@ -57,7 +57,9 @@ for (const [name, files, expected] of cases) {
 	test(`in the files of a service, ${name}`, async () => {
 		const etc = writeTree(files);
 		const script = join(roleDir, 'files/read_openstack.py');
-		const { stdout } = await execa('python3', ['-I', script, etc, join(etc, 'kolla'), 'compute']);
+		const { stdout } = await execa('python3', ['-I', script, etc, join(etc, 'kolla'), 'compute'], {
+			env: { HOSTMONITOR_PROC: etc },
+		});
 		assert.doesNotMatch(stdout, /s3cret/);
 		const last = JSON.parse(stdout).at(-1);
 		if (typeof expected === 'number') assert.equal(last.value, expected);
@@ -74,6 +76,9 @@ async function judge(files: Files, settings: object, controllers = ['h1']) {
 		_hostmonitor_is_encrypted: true,
 		_hostmonitor_settings: settings,
 		_hostmonitor_python: 'python3',
+		_hostmonitor_preflight: {
+			stderr_lines: ["Cinder's service_type must be: block-storage or volumev3 [cinder-types]"],
+		},
 		_hostmonitor_etc: writeTree(files),
 	};
 	const msg = "{{ _hostmonitor_warnings + ['wait: ' ~ _hostmonitor_masakari_wait] }}";
@@ -121,6 +126,28 @@ test('settings that fit those of hostmonitor are no warning', slow, async () => 
 	const room = { evacuate_all_instances: false };
 	const settings = { mode: 'act', fencing: { mode: 'power-off' }, start_vms: 'auto', room };
 	assert.deepEqual(await judge(files, settings), ['wait: 0s']);
+});
+
+test("Cinder's service_type must be in the catalog, and the warning has the value", async () => {
+	const vars = {
+		hostmonitor_controllers: ['h1'],
+		hostmonitor_computes: [],
+		hostmonitor_admin: 'admin',
+		_hostmonitor_is_encrypted: true,
+		_hostmonitor_settings: { mode: 'act', start_vms: 'auto' },
+		_hostmonitor_python: 'python3',
+		_hostmonitor_etc: writeTree({
+			'kolla/cinder-api/cinder.conf': '[keystone_authtoken]\nservice_type = volumev3',
+		}),
+		_hostmonitor_preflight: {
+			stderr_lines: ["Cinder's service_type must be: block-storage [cinder-types]"],
+		},
+	};
+	const postTasks = [{ debug: { msg: '{{ _hostmonitor_warnings }}' } }];
+	assert.match(
+		await runTasks(0, 'openstack-settings', vars, { postTasks }),
+		/service_type is volumev3 .* Set it to block-storage in/,
+	);
 });
 
 for (const [interval, warnings] of [

@@ -22,10 +22,17 @@ const cephCloud = {
 	'kolla/nova-compute/nova.conf': '[libvirt]\nimages_type = rbd\n',
 	'kolla/nova-compute/ceph.conf': '[global]\nmon_host = 10.2.0.1\n',
 	'kolla/cinder-volume/cinder.conf': cinderConf('rbd'),
+	'kolla/cinder-volume/ceph/ceph.conf': '[global]\nmon_host = 10.2.0.1\n',
 	'kolla/masakari-engine/masakari.conf': '[DEFAULT]\nwait_period_after_evacuation = 360\n',
 };
 const withArray = { ...cephCloud, 'kolla/cinder-volume/cinder.conf': cinderConf('rbd,lvm') };
-const recommended = { hostmonitor_recommended: 'ceph' };
+// Names like those of switches for backends, as kolla-ansible and openstack-ansible have them.
+const noBackends = {
+	cinder_backend_rbd_inuse: true,
+	enable_cinder_backend_privileged: 'yes',
+	cinder_backend_huawei_xml_files: ['a.xml'],
+};
+const recommended = { ...noBackends, hostmonitor_recommended: 'ceph' };
 
 /** h1 is the controller, h2 the compute host, and s1 runs only cinder-volume. s2 is unreachable. */
 function summarize(
@@ -129,11 +136,26 @@ test('an unreachable host of cinder-volume is a warning, and keeps its address',
 		...recommended,
 		_hostmonitor_volume_hosts: ['s1', 's2'],
 	});
-	assert.match(output, /cinder-volume: 10.2.0.50, 10.2.0.51 .*could not be read on s2/s);
+	assert.match(output, /cinder-volume: 10.2.0.50, 10.2.0.51 .*unknown on s2/s);
 });
 
-test('a recommended configuration asks before it erases local disks', slow, async () => {
-	const files = { ...cephCloud, 'kolla/nova-compute/nova.conf': '[libvirt]\nimages_type = lvm\n' };
-	const vars = { hostmonitor_recommended: 'nfs', hostmonitor_block: {} };
-	assert.match(await summarize(0, files, vars), /"VM disks: ask"/);
+for (const [what, conf] of [
+	['local', '[libvirt]\nimages_type = lvm\n'],
+	['unknown', 'no line of oslo.config'],
+]) {
+	test(`a recommended configuration asks before it erases ${what} disks`, slow, async () => {
+		const files = { ...cephCloud, 'kolla/nova-compute/nova.conf': conf };
+		const vars = { hostmonitor_recommended: 'nfs', hostmonitor_block: {} };
+		assert.match(await summarize(0, files, vars), /"VM disks: ask"/);
+	});
+}
+
+test('no configuration is named while a cinder.conf is missed', slow, async () => {
+	const { 'kolla/cinder-volume/cinder.conf': _, ...files } = cephCloud;
+	const kolla = { ...recommended, _hostmonitor_is_kolla: true };
+	assert.match(await summarize(0, files, kolla), /fits this storage/);
+	assert.match(
+		await summarize(0, files, { ...kolla, enable_cinder: 'yes' }),
+		/No configuration is known .*Cinder's backends is unknown on s1/s,
+	);
 });

@@ -49,6 +49,8 @@ export async function runTasks(
 		env: {
 			ANSIBLE_HOME: workDir,
 			ANSIBLE_TASK_TIMEOUT: '120',
+			// Hides the OpenStack services of this machine from the role.
+			HOSTMONITOR_PROC: workDir,
 			LC_ALL: 'C.UTF-8',
 			PATH: [workDir, ansibleBinDir(release), process.env['PATH']].join(delimiter),
 		},

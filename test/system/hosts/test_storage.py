@@ -19,34 +19,85 @@ RBD = "volume_driver = cinder.volume.drivers.rbd.RBDDriver"
 ISCSI = "volume_driver = cinder.volume.drivers.pure.PureISCSIDriver\npure_api_token = s3cret"
 FIBRE = "volume_driver = cinder.volume.drivers.pure.PureFCDriver"
 NETAPP = "volume_driver = cinder.volume.drivers.netapp.common.NetAppDriver\nnetapp_storage_protocol = "
+LVM = "volume_driver = cinder.volume.drivers.lvm.LVMVolumeDriver"
+NFS = "volume_driver = cinder.volume.drivers.nfs.NfsDriver"
 IN_CEPH, MULTIPATH = "images_type = rbd", "volume_use_multipath = true"
+NOVA_CONF, CEPH_CONF = "kolla/nova-compute/nova.conf", "kolla/nova-compute/ceph.conf"
+CINDER_CONF, SHARES = "kolla/cinder-volume/cinder.conf", "kolla/cinder-volume/nfs_shares"
+
+Files = dict[str, Any]
 
 
-def read(nova: str, *backends: str, portals: str = "", **variables: Any) -> Any:
-    """Returns the storage of the host n1, which has these lines in nova.conf and these backends."""
-    names = ",".join(f"B{index}" for index in range(len(backends)))
-    sections = "".join(f"[B{index}]\n{lines}\n" for index, lines in enumerate(backends))
-    files = {
-        "nova-compute/nova.conf": f"[libvirt]\n{nova}\n",
-        "nova-compute/ceph.conf": "[global]\n\tfsid = a\n\tmon host = 10.2.0.1 # one\n\tkey = s3cret\n",
-        "cinder-volume/cinder.conf": f"[DEFAULT]\nenabled_backends = {names}\n{sections}[unused]\n{ISCSI}\n",
-        "cinder-volume/ceph/ceph.conf": "fsid = a\nmon_host = 10.2.0.2\n",
-        "cinder-volume/ceph/other.conf": "fsid = b\nmon_host = 10.2.0.9\n",
-        **{f"class/iscsi_connection/{portal}/persistent_address": portal for portal in portals.split()},
-    }
+def read_host(files: Files) -> Any:
+    """Runs the role's script on these files below /etc, whose path replaces ROOT. A Path becomes a link."""
     with tempfile.TemporaryDirectory() as root:
         for name, text in files.items():
             Path(root, name).parent.mkdir(parents=True, exist_ok=True)
-            Path(root, name).write_text(text)
-        command = [sys.executable, "-IS", str(ROLE / "files/read_openstack.py"), root, root, "compute"]
+            if isinstance(text, Path):
+                Path(root, name).symlink_to(text)
+            elif text is not None:
+                Path(root, name).write_text(text.replace("ROOT", root))
+        command = [sys.executable, "-IS", str(ROLE / "files/read_openstack.py"), root, f"{root}/kolla", "compute"]
         output = subprocess.check_output(command, env={"HOSTMONITOR_SYS": root, "HOSTMONITOR_PROC": root}, text=True)
     assert "s3cret" not in output
-    return storage.storage([{**each, "hosts": ["n1"]} for each in json.loads(output)], {}, [], [variables], {})
+    return json.loads(output)
+
+
+def read_cloud(*computes: Files, **volume_hosts: Any) -> Any:
+    """Returns the storage of the compute hosts n1, n2 and so on. A host of cinder-volume with None is unreachable."""
+    names = [f"n{index + 1}" for index in range(len(computes))]
+    settings = [{**each, "hosts": [name]} for name, files in zip(names, computes) for each in read_host(files)]
+    outside = {name: read_host(files) for name, files in volume_hosts.items() if files is not None}
+    return storage.storage(settings, outside, names, list(volume_hosts), list(volume_hosts))
+
+
+def cinder_conf(*backends: str) -> str:
+    names = ",".join(f"B{index}" for index in range(len(backends)))
+    sections = "".join(f"[B{index}]\n{lines}\n" for index, lines in enumerate(backends))
+    return f"[DEFAULT]\nenabled_backends = {names}\n{sections}[unused]\n{ISCSI}\n"
+
+
+def read(nova: str, *backends: str, portals: str = "", shares: str = "") -> Any:
+    """Returns the storage of the host n1, which has these lines in nova.conf and these backends."""
+    return read_cloud(
+        {
+            NOVA_CONF: f"[libvirt]\n{nova}\n",
+            CEPH_CONF: "[global]\n\tfsid = a\n\tmon host = 10.2.0.1 # one\n\tkey = s3cret\n",
+            CINDER_CONF: cinder_conf(*backends),
+            SHARES: shares,
+            "kolla/cinder-volume/ceph.conf": "fsid = left-over\n",
+            "kolla/cinder-volume/ceph/ceph.conf": "fsid = a\nmon_host = 10.2.0.2\n",
+            "kolla/cinder-volume/ceph/other.conf": "fsid = b\nmon_host = 10.2.0.9\n",
+            **{f"class/iscsi_connection/{portal}/persistent_address": portal for portal in portals.split()},
+        }
+    )
+
+
+def in_ceph(ceph_conf: Any, nova: str = "") -> Files:
+    return {NOVA_CONF: f"[libvirt]\n{IN_CEPH}\n{nova}\n", CEPH_CONF: ceph_conf}
+
+
+def process(service: str, *arguments: str) -> Files:
+    return {"7/cmdline": "\0".join(["python3", f"/usr/bin/{service}", *arguments, ""]), "7/environ": ""}
+
+
+def mounted(source: str, nova: str = "") -> Files:
+    """A running nova-compute whose instances are on this file system, as in `nfs4 nas:/vms rw`."""
+    mounts = f"1 0 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:9 / /var/lib/nova/instances rw shared:1 - {source}\n"
+    return {NOVA_CONF: nova, "7/mountinfo": mounts, **process("nova-compute")}
+
+
+def disks_of(*computes: Files, declared: str = "shared", earlier: Any = None) -> Any:
+    """With `earlier`, the play leaves out the host n9."""
+    names = [f"n{index + 1}" for index in range(len(computes))]
+    inventory = dict.fromkeys(names + ([] if earlier is None else ["n9"]), declared)
+    return storage.nova_disks(read_cloud(*computes), names, inventory, earlier or {})
 
 
 def routes_of(found: Any) -> Any:
-    """The network 10.N.0.0 is on ethN."""
-    return {"n1": {ip: {"source": f"{ip[:5]}0.21", "interfaces": [f"eth{ip[3]}"]} for ip in found["servers"]}}
+    """The network 10.N.0.0 is on ethN, where n1 has the address 10.N.0.21."""
+    routes = {ip: {"source": f"{ip[:5]}0.21", "interfaces": [f"eth{ip[3]}"]} for ip in found["servers"]}
+    return {"n1": {ip: {**route, "is_own": ip == route["source"]} for ip, route in routes.items()}}
 
 
 def objections(found: Any, fabrics: str = "eth2", own: str = "eth0 eth2 eth3", **chosen: Any) -> str:
@@ -57,15 +108,15 @@ def objections(found: Any, fabrics: str = "eth2", own: str = "eth0 eth2 eth3", *
         "_hostmonitor_own_interfaces": interfaces,
         "_hostmonitor_bindable": {"stdout": json.dumps(own.split())},
     }
-    chosen = {"recommended": "", "has_block": False, "monitors": [], "wait": "", **chosen}
+    chosen = {"recommended": "", "has_block": False, "monitors": [], "wait": "", "volume_hosts": [], **chosen}
     result = storage_objections.storage_objections(found, chosen, [host], routes_of(found))
-    return "\n".join(("stop " if each["is_certain"] else "warn ") + each["text"] for each in result)
+    return "\n".join(("stop " if each["level"] == "certain" else "warn ") + each["text"] for each in result)
 
 
 class Storage(unittest.TestCase):
     def test_a_block_fits_only_if_every_disk_is_in_one_ceph(self) -> None:
         for found, fits in [
-            (read(IN_CEPH, RBD, cinder_backend_ceph="yes", cinder_backend_nfs_name="nfs-1"), "ceph"),
+            (read(IN_CEPH, RBD), "ceph"),
             (read("", RBD), "ceph"),
             (read(IN_CEPH, RBD, f"{RBD}\nrbd_ceph_conf = /etc/ceph/other.conf"), "block"),
             (read(IN_CEPH, RBD, ISCSI), "block"),
@@ -74,9 +125,6 @@ class Storage(unittest.TestCase):
             (read(IN_CEPH, "volume_driver = cinder.volume.drivers.ceph.rbd_iscsi.RBDISCSIDriver"), "block"),
             (read(IN_CEPH, NETAPP + "fc"), "block"),
             (read(IN_CEPH, ISCSI, NETAPP + "nfs"), "nfs"),
-            (read(IN_CEPH, enable_cinder_backend_nfs="yes"), "nfs"),
-            (read(IN_CEPH, enable_cinder_backend_nfs="no"), "ceph"),
-            (read(IN_CEPH, cinder_backends={"a": {"volume_driver": "lvm.LVMVolumeDriver"}}), "block"),
         ]:
             with self.subTest(found["stores"]):
                 self.assertEqual(found["fits"], fits)
@@ -95,9 +143,24 @@ class Storage(unittest.TestCase):
             (ceph, "eth3", "^stop .*on n1, eth3 does not lead.*: eth2"),
             (ceph, "", "^warn .*does not lead to all"),
             (ceph, "eth2 eth3", "multipath does not cover"),
-            (read(IN_CEPH, "target_ip_address = 10.3.0.7"), "eth2", "^warn .*only its link to Cinder's backend B0"),
-            (read("", "target_ip_address = 10.0.0.7"), "eth0", "^$"),
-            (array, "eth0", "^warn .*of the management network"),
+            (
+                read(IN_CEPH, f"{ISCSI}\ntarget_ip_address = 10.3.0.7"),
+                "eth2",
+                "^warn .*only its link to Cinder's backend B0",
+            ),
+            (read("", f"{ISCSI}\ntarget_ip_address = 10.0.0.7"), "eth0", "^$"),
+            (
+                read("", f"{ISCSI}\n[backend_defaults]\ntarget_ip_address = $my_ip\n[DEFAULT]\nmy_ip = 10.0.0.7"),
+                "eth2",
+                "^$",
+            ),
+            (read("", NFS, shares="10.2.0.7:/a\n10.3.0.7:/b"), "eth2", "^warn .*only its link to .* at 10.3.0.7 is"),
+            (array, "eth2", "^warn .*volume_use_multipath is true on n1.* only eth2 .* over eth3"),
+            (read(f"{IN_CEPH}\n{MULTIPATH}", ISCSI), "eth2", "^warn .*volume_use_multipath is true"),
+            (read(f"{IN_CEPH}\n{MULTIPATH}", RBD), "eth2", "^$"),
+            (read("", ISCSI), "eth2", "^$"),
+            (read(MULTIPATH, ISCSI, portals="10.2.0.7 10.2.0.8"), "eth2", "^$"),
+            (array, "eth0", "warn .*of the management network"),
             (array, "", "^warn .*none is for Fibre Channel"),
             (array, "eth2 eth3", "^$"),
             (array, "eth2 eth2", "^stop .*of the storage network"),
@@ -113,6 +176,84 @@ class Storage(unittest.TestCase):
                 self.assertRegex(objections(found, fabrics), expected)
         self.assertEqual(objections(array, "eth0", own="eth0 docker0"), "")
 
+    def test_disks_that_a_compute_host_serves_get_a_warning(self) -> None:
+        for found in [
+            read("", LVM),
+            read("", ISCSI, "volume_group = lvm-is-the-default"),
+            read("", f"[backend_defaults]\n{LVM}\ntarget_protocol = nvmet_tcp"),
+            read("", "volume_driver = cinder.volume.drivers.spdk.SPDKDriver"),
+            read("", NFS, shares="10.2.0.21:/volumes"),
+            read_cloud(mounted("nfs4 10.2.0.21:/vms rw")),
+        ]:
+            with self.subTest(found["stores"]):
+                self.assertRegex(objections(found), "^warn Compute hosts serve [^\n]*: n1[^\n]*$")
+
+    def test_lvm_on_another_host_is_block_storage_at_the_address_of_that_host(self) -> None:
+        for lines in ["[DEFAULT]\nmy_ip = 10.2.0.7", "target_ip_address = $my_ip\n[DEFAULT]\nmy_ip = 10.2.0.7"]:
+            found = read_cloud({NOVA_CONF: ""}, s1={CINDER_CONF: cinder_conf(f"{LVM}\n{lines}")})
+            self.assertEqual((found["fits"], objections(found)), ("block", ""))
+            self.assertRegex(objections(found, "eth3"), "^warn .*eth3 does not lead")
+            in_container = [{"inventory_hostname": "s1", "physical_host": "n1"}]
+            self.assertRegex(objections(found, volume_hosts=in_container), "^warn Compute hosts serve")
+
+    def test_nfs_3_with_locks_gets_a_warning(self) -> None:
+        share, of_nova = "10.2.0.7:/a", "nfs_mount_options = "
+        for index, (found, warns) in enumerate(
+            [
+                (read(of_nova + "vers=3", NFS, shares=share), True),
+                (read(of_nova + "rw,nfsvers=3", RBD, NETAPP + "nfs", shares=share), True),
+                (read("", NFS, shares=f"{share}\n{share}2 -o v3,hard"), True),
+                (read(of_nova + "vers=4.1", NFS, shares=f"{share} -o vers=3"), True),
+                (read("", f"{NFS}\nnas_host = 10.2.0.7\nnas_share_path = /a\nnas_mount_options = vers=3"), True),
+                (read("", f"{NFS}\n[backend_defaults]\nnfs_mount_options = vers=3", shares=share), True),
+                (read(of_nova + "vers=3", f"{NFS}\nnfs_mount_options = vers=3,nolock", shares=share), True),
+                (read_cloud(mounted("nfs 10.2.0.7:/vms rw,vers=3,local_lock=none")), True),
+                (read_cloud(mounted("nfs 10.2.0.7:/vms rw,vers=3,nolock")), False),
+                (read(of_nova + "vers=3,nolock", NFS, shares=share), False),
+                (read(of_nova + "vers=3", NFS, shares=f"{share} -o local_lock=all"), False),
+                (read(of_nova + "vers=4.1,mountvers=3", f"{NFS}\nnfs_mount_options = vers=3", shares=share), False),
+                (read(of_nova + "vers=3", "volume_driver = cinder.volume.drivers.vmstore.nfs.VmstoreNfsDriver"), False),
+                (read(of_nova + "vers=3", RBD), False),
+                (read("", NFS, shares=f"#{share} -o vers=3\n{share}"), False),
+            ]
+        ):
+            with self.subTest(index):
+                self.assertRegex(objections(found), "^warn NFS 3 with locks[^\n]*$" if warns else "^$")
+
+    def test_storage_is_unknown_if_a_file_cannot_be_read(self) -> None:
+        nova = in_ceph("mon_host = 10.2.0.1")
+        for found, expected in [
+            (read_cloud(nova, s1=None), "Cinder's backends is unknown on s1: the files of cinder-volume"),
+            (read_cloud(nova, s1={}), "Cinder's backends is unknown on s1"),
+            (read_cloud(nova, s1={CINDER_CONF: "[DEFAULT]\ns3cret"}), "on s1: .*cinder.conf:2: "),
+            (read_cloud(nova, s1={CINDER_CONF: "", f"{CINDER_CONF}.d/a.conf": Path("/none")}), "a.conf: No such"),
+            (read_cloud(nova, s1={CINDER_CONF: cinder_conf(RBD)}), "B0 is unknown on s1: /etc/ceph/ceph.conf"),
+            (read(IN_CEPH, "volume_driver = $password\npassword = s3cret"), "B0 is unknown on n1"),
+            (read(IN_CEPH, f"{RBD}\n password = s3cret"), "B0 is unknown on n1"),
+            (read_cloud(nova, {}), "Nova's disks is unknown on n2"),
+        ]:
+            with self.subTest(expected):
+                self.assertRegex(objections(found, has_block=True), f"^warn The storage of .*{expected}[^\n]*$")
+        self.assertRegex(objections(read("", f"{NFS}\nnfs_shares_config = /none")), "unknown on n1: /none cannot")
+
+    def test_a_running_service_shows_which_files_it_reads(self) -> None:
+        named = process("cinder-volume", "--config-file", "ROOT/cinder/cinder.conf", "--config-dir=ROOT/more")
+        files = {"cinder/cinder.conf": cinder_conf(RBD), "more/a.conf": f"[B0]\n{FIBRE}", **named}
+        for root, kind in [("/", "fibre-channel"), ("/proc", "ceph")]:
+            found = read_cloud(s1={**files, "7/root": Path(root)})
+            self.assertEqual([store["kind"] for store in found["stores"]], [kind])
+        in_container = {**process("nova-compute"), "7/root/etc/ceph/ceph.conf": "fsid = b"}
+        self.assertEqual(read_cloud({**in_ceph("fsid = a"), **in_container})["stores"][0]["fsid"], "b")
+
+    def test_ceph_conf_is_read_as_the_user_of_the_service(self) -> None:
+        text = "[client.nova]\nmon-host = a\n[client]\nmon host = b\n[global]\nmon_host = c\n[client.x]\nmon_host = d"
+        for conf, user, expected in [
+            (text, "nova", "a"),
+            (text, "cinder", "b"),
+            (text.replace("[client]", "[mon]"), "", "c"),
+        ]:
+            self.assertEqual(read_cloud(in_ceph(conf, f"rbd_user = {user}"))["servers"], [expected])
+
     def test_a_compute_host_is_never_among_the_other_addresses(self) -> None:
         found = read(IN_CEPH, RBD)
         for computes, earlier, expected in [([], [], ["10.2.0.21"]), (["n1"], [], []), (["n1"], ["10.2.0.21"], [])]:
@@ -122,6 +263,68 @@ class Storage(unittest.TestCase):
     def test_servers_are_found_in_each_notation(self) -> None:
         text = "[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0] [v2:[fd00::1]:3300];fd00::2, mon-a:6789 nas:/a [fd00::3]:/b"
         self.assertEqual(storage.parse_servers(text), ["10.0.0.1", "fd00::1", "fd00::2", "mon-a", "nas", "fd00::3"])
+
+
+class NovaDisks(unittest.TestCase):
+    def test_disks_are_shared_only_if_all_hosts_prove_one_store(self) -> None:
+        one, nas = in_ceph("fsid = a\nmon_host = m1"), mounted("nfs4 nas:/vms rw")
+        renamed = {**in_ceph(None, "images_rbd_ceph_conf = /etc/ceph/b.conf"), "kolla/nova-compute/b.conf": "fsid = A"}
+        of_the_host = {**in_ceph(None, "images_rbd_ceph_conf = ROOT/c.conf"), "c.conf": "fsid = a\nmon_host = m1"}
+        for title, hosts, expected in [
+            ("one cluster under two names", [one, renamed], "shared"),
+            ("a common monitor", [one, in_ceph("mon_host = m2,m1")], "shared"),
+            ("one export", [nas, nas], "shared"),
+            ("two clusters under one name", [one, in_ceph("fsid = b\nmon_host = m1")], ""),
+            ("other monitors", [one, in_ceph("mon_host = m2")], ""),
+            ("two pools", [one, in_ceph("fsid = a", "images_rbd_pool = ssd")], ""),
+            ("two exports", [nas, mounted("nfs4 nas:/more rw")], ""),
+            ("no ceph.conf", [in_ceph(None), in_ceph(None)], ""),
+            ("a ceph.conf outside the container", [one, of_the_host], ""),
+            ("no nova.conf", [one, {}], ""),
+            ("a file system without a name", [mounted("gfs2 /dev/dm-1 rw")] * 2, ""),
+            ("files while nova-compute is stopped", [{NOVA_CONF: ""}], ""),
+            ("a path that is not understood", [mounted("nfs4 nas:/vms rw", "[DEFAULT]\ninstances_path = $x/y")], ""),
+            (
+                "a path by reference",
+                [mounted("nfs4 nas:/vms rw", "[DEFAULT]\ninstances_path = $state_path/instances")],
+                "shared",
+            ),
+            (
+                "a path beside the mount",
+                [mounted("nfs4 nas:/vms rw", "[DEFAULT]\ninstances_path = /var/lib/nova/instances2")],
+                "local",
+            ),
+            ("LVM despite the mount", [mounted("nfs4 nas:/vms rw", "[libvirt]\nimages_type = lvm")], "local"),
+            ("one local disk", [one, mounted("xfs /dev/sdb rw")], "local"),
+        ]:
+            with self.subTest(title):
+                self.assertEqual(disks_of(*hosts)["vm_disks"], expected)
+
+    def test_the_inventory_counts_only_where_the_files_do_not_decide(self) -> None:
+        self.assertEqual(disks_of(in_ceph("fsid = a"), declared="local")["vm_disks"], "shared")
+        self.assertEqual(disks_of({NOVA_CONF: ""}, declared="local")["vm_disks"], "local")
+
+    def test_an_export_is_one_store_with_the_oldest_version_that_locks(self) -> None:
+        for sources, expected in [(["nfs4 n:/a rw", "nfs n:/a rw"], "n:/a (NFS 3)"), (["nfs n:/a nolock"], "n:/a")]:
+            self.assertEqual(disks_of(*map(mounted, sources))["stores"], [expected])
+
+    def test_an_earlier_run_stands_in_for_the_hosts_that_are_left_out(self) -> None:
+        def installed(store: str, is_verified: bool = True, vm_disks: str = "shared") -> Any:
+            return {"vm_disks": vm_disks, "nova": {"disk_stores": [store], "shared_disks_verified": is_verified}}
+
+        pool, ceph = "the pool rbd of the Ceph cluster a", in_ceph("fsid = a")
+        for host, earlier, expected in [
+            (ceph, installed(pool), ("shared", 1)),
+            (mounted("nfs4 n:/a rw"), installed("n:/a"), ("shared", 1)),
+            (in_ceph("fsid = b"), installed(pool), ("", 2)),
+            (ceph, installed(pool, is_verified=False), ("", 1)),
+            (ceph, installed(pool, vm_disks="local"), ("local", 1)),
+            (ceph, installed("the pool rbd of /etc/ceph/ceph.conf"), ("", 1)),
+            (ceph, {}, ("", 1)),
+        ]:
+            with self.subTest(earlier):
+                disks = disks_of(host, earlier=earlier)
+                self.assertEqual((disks["vm_disks"], len(disks["stores"])), expected)
 
 
 class LostSettings(unittest.TestCase):

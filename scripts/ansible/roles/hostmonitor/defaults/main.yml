@@ -81,7 +81,7 @@ hostmonitor_masakari: { cloud: monitor }
 hostmonitor_mode: act
 # Selects the recommended configuration for the VMs' storage: `ceph`, `block` or `nfs`. It enables
 # fencing, so the BMCs need a login, and `ceph` also needs the `key` in `hostmonitor_block`. All other
-# variables take precedence. The playbook stops if the choice cannot protect every disk.
+# variables take precedence. The playbook stops if the hosts' files prove that the choice does not fit.
 hostmonitor_recommended: ""
 # The fencing mode: `none`, `verify` or `power-off`.
 hostmonitor_fencing: "{{ 'power-off' if hostmonitor_recommended else 'none' }}"

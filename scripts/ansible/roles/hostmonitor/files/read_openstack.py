@@ -8,6 +8,9 @@ For nova-compute and cinder-volume it also prints where the disks of VMs are.
 Arguments: ETC KOLLA_DIR ROLE..., where a role is `controller` or `compute`.
 """
 
+import collections
+import contextlib
+import functools
 import glob
 import json
 import os
@@ -49,6 +52,7 @@ SERVICES = {
             ("DEFAULT", "vif_plugging_timeout", 300),
             ("service_user", "send_service_user_token", False),
             ("libvirt", "volume_use_multipath", False),
+            ("libvirt", "nfs_mount_options", ""),
             ("DEFAULT", "report_interval", 10),
         ],
     ),
@@ -58,31 +62,42 @@ SERVICES = {
 BOOLEANS = {**dict.fromkeys(["true", "1", "yes", "on"], True), **dict.fromkeys(["false", "0", "no", "off"], False)}
 REFERENCE = re.compile(r"\$(?:\{(?:(\w+)\.)?(\w+)\}|(?:(\w+)\.)?(\w+))")
 MAX_REFERENCE_DEPTH = 10
+# A reference to such an option is not followed, because the result is printed.
+SECRET_KEY = re.compile(r"pass|secret|token|key|url|connection")
 
-NETWORK_FILE_SYSTEMS = {"nfs", "nfs4", "ceph", "fuse.ceph-fuse", "fuse.glusterfs", "lustre", "cifs"}
-NFS_VERSIONS = {"nfs": 3, "nfs4": 4}
-# With these options of a mount, QEMU's locks do not reach the server.
-LOCAL_LOCK_OPTIONS = {"nolock", "local_lock=all", "local_lock=posix"}
-# These have another device name on each host.
-CLUSTER_FILE_SYSTEMS = {"gfs2", "ocfs2", "gpfs"}
+NETWORK_FILE_SYSTEMS = {"nfs", "nfs4", "ceph", "fuse.glusterfs", "lustre", "cifs"}
+# A mount of these does not show whether another host has mounted the same one.
+NAMELESS_FILE_SYSTEMS = {"fuse.ceph-fuse", "gfs2", "ocfs2", "gpfs"}
 LOCAL_FILE_SYSTEMS = {"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "overlay", "tmpfs"}
 
 RBD_DRIVER = "cinder.volume.drivers.rbd.RBDDriver"
+DEFAULT_DRIVER = "cinder.volume.drivers.lvm.LVMVolumeDriver"
 # The options of a backend that name where its data flow. `san_ip` is the array's management port.
-SERVER_OPTIONS = ["target_ip_address", "iscsi_ip_address", "target_secondary_ip_addresses", "nas_host"]
+SERVER_OPTIONS = ["nas_host", "target_secondary_ip_addresses", "iscsi_secondary_ip_addresses"]
 # Nova still accepts these earlier names.
 OLD_NAMES = {("libvirt", "iscsi_use_multipath"): ("libvirt", "volume_use_multipath")}
+
+# Where a service has its files. `process` is its directory in /proc, or None.
+Place = collections.namedtuple("Place", ["directory", "is_kolla", "process"])
 
 
 class Unreadable(Exception):
     pass
 
 
-def list_files(directory, project, service):
-    """Returns the files in oslo.config's default order. A later one overrides an earlier one."""
-    files = [os.path.join(directory, f"{name}.conf") for name in (project, service)]
-    snippets = [path for file in files for path in sorted(glob.glob(os.path.join(glob.escape(f"{file}.d"), "*.conf")))]
-    return [path for path in files + snippets if os.path.isfile(path)]
+def list_files(directory, project, service, process):
+    """Returns the files in oslo.config's order. A later one overrides an earlier one.
+
+    The command line of a `process` can replace the default files, the default directories, or both.
+    """
+    arguments = read_first(f"{process}/cmdline") if process else ""
+    named = re.findall(r"\0--config-(file|dir)[=\0]([^\0]+)", arguments or "")
+    usual = [os.path.join(directory, f"{name}.conf") for name in (project, service)]
+    defaults = [("file", path) for path in usual] + [("dir", f"{path}.d") for path in usual]
+    files = []
+    for kind, path in [each for each in defaults if each[0] not in dict(named)] + named:
+        files += [path] if kind == "file" else sorted(glob.glob(os.path.join(glob.escape(path), "*.conf")))
+    return [path for path in files if path not in usual or os.path.lexists(path)]
 
 
 def section_name(name):
@@ -119,27 +134,27 @@ def read_assignments(path):
     return values
 
 
-def follow_references(values, section, text):
-    """Replaces a value that is `$name` or `${section.name}` by that option's."""
+def expand(values, section, text):
+    """Replaces each `$name` and `${section.name}` by that option's value. Raises ValueError if one remains."""
+
+    def value_of(reference):
+        own, key = section_name(reference[1] or reference[3] or section), reference[2] or reference[4]
+        return reference[0] if SECRET_KEY.search(key) else values.get((own, key), values.get(("DEFAULT", key), "$"))
+
     for _ in range(MAX_REFERENCE_DEPTH):
-        reference = REFERENCE.fullmatch(text)
-        if reference is None:
-            break
-        section, key = section_name(reference[1] or reference[3] or section), reference[2] or reference[4]
-        text = values.get((section, key), values.get(("DEFAULT", key), text))
+        text = REFERENCE.sub(value_of, text)
+    # A line that was indented by mistake could have a password.
+    if re.search(r"\$|\n.*[=:]", text):
+        raise ValueError
     return text
 
 
 def parse_value(values, section, key, default):
     """Returns the option as the type of its default. Raises ValueError or KeyError if it is none."""
-    text = values[section, key]
-    if isinstance(default, str):
-        # A reference could name a password, and so could a line that was indented by mistake.
-        if re.search(r"[$\n]", text):
-            raise ValueError
-        return text
-    text = follow_references(values, section, text)
-    return BOOLEANS[text.lower()] if isinstance(default, bool) else int(text)
+    if not values.get((section, key)):
+        return default
+    text = expand(values, section, values[section, key])
+    return BOOLEANS[text.lower()] if isinstance(default, bool) else type(default)(text)
 
 
 def read_mount(process, path):
@@ -156,9 +171,9 @@ def read_mount(process, path):
     return found
 
 
-def find_nova_compute(proc):
-    """Returns the directory of its process, whose mounts are those of its container. Ironic's has no disks."""
-    for process in glob.glob(f"{proc}/[0-9]*"):
+def find_process(service):
+    """Returns the directory of its process, with its container's files and mounts. Ironic's has no disks."""
+    for process in glob.glob(f"{PROC}/[0-9]*"):
         try:
             with open(f"{process}/cmdline", "rb") as file:
                 arguments = file.read().decode(errors="replace").split("\0")
@@ -166,7 +181,7 @@ def find_nova_compute(proc):
                 is_ironic = b"nova-compute-ironic" in file.read()
         except OSError:
             continue
-        if not is_ironic and any(argument.endswith("bin/nova-compute") for argument in arguments[:3]):
+        if not is_ironic and any(argument.endswith(f"bin/{service}") for argument in arguments[:3]):
             return process
     return None
 
@@ -182,137 +197,161 @@ def resolve_link(process, path):
     return resolved
 
 
-def read_disks(values, is_kolla):
+def read_first(*paths):
+    """Returns the text of the first file that can be read, or None."""
+    for path in paths:
+        with contextlib.suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
+            return file.read()
+    return None
+
+
+def read_named_file(path, place):
+    """Reads a file that a service's option names. kolla-ansible copies it into the container from its directory."""
+    if not place.is_kolla:
+        return read_first(path)
+    name = os.path.basename(path)
+    in_container = [f"{place.process}/root{resolve_link(place.process, path)}"] if place.process else []
+    return read_first(*in_container, os.path.join(place.directory, "ceph", name), os.path.join(place.directory, name))
+
+
+def parse_ceph_conf(text, user):
+    """Returns the `fsid` and `mon_host` that this user gets. Lines may be indented, and keys have spaces."""
+    sections, section = {}, "global"
+    for line in text.replace("\\\n", "").splitlines():
+        if header := re.match(r"\s*\[(.*?)\]", line):
+            section = header[1].strip()
+        elif option := re.match(r"\s*(fsid|mon[ _-]+host)\s*=([^#;]*)", line):
+            sections.setdefault(section, {})[re.sub("[ _-]+", "_", option[1])] = option[2].strip().strip("\"'")
+    return {**sections.get("global", {}), **sections.get("client", {}), **sections.get(f"client.{user or 'admin'}", {})}
+
+
+def read_ceph(path, user, place):
+    """Returns a service's Ceph user, and its cluster."""
+    found = parse_ceph_conf(read_named_file(path, place) or "", user)
+    if not any(found.values()):
+        # Compat 0.9.0: the host's own file may name the monitors for a block, but a container need not see it.
+        monitors = parse_ceph_conf(read_first(path) or "", user).get("mon_host", "")
+        found = {"mon_host": monitors, "unread": f"{path} cannot be read, or names no cluster"}
+    return {"driver": RBD_DRIVER, "user": user, **found}
+
+
+def read_disks(values, place):
     """Returns `shared` with its store, `local`, `unknown`, or `files` whose file system was not seen."""
-
-    def option(section, key, default):
-        text = follow_references(values, section, values.get((section, key)) or default)
-        if re.search(r"[$\n]", text):
-            raise ValueError
-        return text
-
-    state_path = option("DEFAULT", "state_path", "/var/lib/nova")
-    path = values.get(("DEFAULT", "instances_path")) or "$state_path/instances"
-    path = os.path.normpath(re.sub(r"\$(state_path|\{state_path\})", lambda _: state_path, path))
+    option = functools.partial(parse_value, values)
     images_type = option("libvirt", "images_type", "default")
     if "libvirt" not in option("DEFAULT", "compute_driver", "libvirt").lower():
         return {"kind": "unknown"}
     if images_type == "rbd":
-        cluster = option("libvirt", "images_rbd_ceph_conf", "/etc/ceph/ceph.conf")
-        return {"kind": "shared", "store": f"the pool {option('libvirt', 'images_rbd_pool', 'rbd')} of {cluster}"}
+        path = option("libvirt", "images_rbd_ceph_conf", "/etc/ceph/ceph.conf")
+        cluster = read_ceph(path, option("libvirt", "rbd_user", ""), place)
+        return {"kind": "shared", "store": {**cluster, "path": option("libvirt", "images_rbd_pool", "rbd")}}
     if images_type == "lvm":
         return {"kind": "local"}
-    if re.search(r"[$\n]", path) or not os.path.isabs(path):
+    path = option("DEFAULT", "instances_path", option("DEFAULT", "state_path", "") + "/instances")
+    if not os.path.isabs(path):
         return {"kind": "unknown"}
-    running = find_nova_compute(PROC)
-    process = running or f"{PROC}/self"
-    if is_kolla and not running:
-        return {"kind": "files", "path": path}
-    file_system, store, options = read_mount(process, resolve_link(process, path))
-    if file_system in NFS_VERSIONS and LOCAL_LOCK_OPTIONS.isdisjoint(options.split(",")):
-        return {"kind": "shared", "store": store, "nfs": NFS_VERSIONS[file_system]}
-    if file_system in NETWORK_FILE_SYSTEMS | CLUSTER_FILE_SYSTEMS:
-        return {"kind": "shared", "store": store if file_system in NETWORK_FILE_SYSTEMS else file_system}
-    if running:
+    if place.is_kolla and not place.process:
+        return {"kind": "files"}
+    process = place.process or f"{PROC}/self"
+    file_system, source, options = read_mount(process, resolve_link(process, os.path.normpath(path)))
+    if file_system in NETWORK_FILE_SYSTEMS:
+        store = {"driver": "nfs", "path": source, "servers": source if ":/" in source else ""}
+        # Other options may name a user, and differ from host to host.
+        locks = [each for each in options.split(",") if "lock" in each]
+        version = {"nfs": ["vers=3"], "nfs4": ["vers=4"]}.get(file_system)
+        return {"kind": "shared", "store": {**store, "mounts": [",".join(version + locks)] if version else []}}
+    if file_system in NAMELESS_FILE_SYSTEMS:
+        return {"kind": "shared", "store": {"driver": "nfs"}}
+    if place.process:
         return {"kind": "local" if file_system in LOCAL_FILE_SYSTEMS else "unknown"}
-    return {"kind": "files", "path": path}
+    return {"kind": "files"}
 
 
-def read_first(*paths: str) -> str:
-    """Returns the text of the first file that can be read."""
-    for path in paths:
-        try:
-            with open(path, encoding="utf-8", errors="replace") as file:
-                return file.read()
-        except OSError:
-            continue
-    return ""
+def read_backend(values, section, place):
+    """Returns a backend's driver and servers. Cinder takes no option of a driver from [DEFAULT]."""
+    shared = {(section, key): text for (own, key), text in values.items() if own == "backend_defaults"}
+    values = {**shared, **values}
 
+    def option(key, default=""):
+        return parse_value(values, section, key, default)
 
-def read_named_file(path: str, directory: str) -> str:
-    """Reads a file that a service's option names. kolla-ansible copies it into the container from `directory`."""
-    name = os.path.basename(path)
-    return read_first(os.path.join(directory, name), os.path.join(directory, "ceph", name), path)
-
-
-def plain_options(values: dict, *sections: str) -> dict:
-    """Merges these sections, without the values that may be a password: see `parse_value`."""
-    merged = {key: text for section in sections for (own, key), text in values.items() if own == section}
-    return {key: text for key, text in merged.items() if text and not re.search(r"[$\n]", text)}
-
-
-def read_ceph(options: dict, conf_option: str, directory: str) -> dict:
-    """Returns a service's Ceph user, and its cluster. In ceph.conf, lines may be indented, and keys have spaces."""
-    path = options.get(conf_option, f"/etc/ceph/{options.get('rbd_cluster_name', 'ceph')}.conf")
-    text = read_named_file(path, directory).replace("\\\n", "")
-    lines = re.findall(r"^\s*(fsid|mon[ _-]host)[ \t]*=([^#;\n]*)", text, re.MULTILINE)
-    found = {re.sub("[ -]", "_", key): value.strip().strip("\"'") for key, value in lines}
-    return {"driver": RBD_DRIVER, "ceph_conf": path, "user": options.get("rbd_user", ""), **found}
-
-
-def read_nova_stores(values: dict, disks: dict, directory: str) -> list:
-    if disks["kind"] != "shared":
-        return []
-    if disks["store"].startswith("the pool "):
-        found = read_ceph(plain_options(values, "libvirt"), "images_rbd_ceph_conf", directory)
-    else:
-        found = {"driver": "nfs", "servers": disks["store"] if ":/" in disks["store"] else ""}
-    return [{"name": "Nova's disks", **found}]
-
-
-def read_backend(values: dict, name: str, directory: str) -> dict:
-    options = plain_options(values, "backend_defaults", section_name(name))
-    driver = options.get("volume_driver", "")
+    driver = option("volume_driver", DEFAULT_DRIVER)
     if driver == RBD_DRIVER:
-        return read_ceph(options, "rbd_ceph_conf", directory)
+        path = option("rbd_ceph_conf", f"/etc/ceph/{option('rbd_cluster_name', 'ceph')}.conf")
+        return read_ceph(path, option("rbd_user"), place)
     # Some drivers serve several protocols, such as NetApp's.
-    protocols = [text for key, text in options.items() if key.endswith("_protocol")]
-    shares = read_named_file(options.get("nfs_shares_config", ""), directory)
-    exports = re.findall(r"^[^#\s]+:/", shares, re.MULTILINE)
-    servers = [options[key] for key in SERVER_OPTIONS if key in options] + exports
-    return {"driver": " ".join([driver, *protocols]), "servers": " ".join(servers)}
+    protocols = [option(key) for own, key in values if own == section and key.endswith("_protocol")]
+    found = {"driver": " ".join([driver, *protocols]), "own_address": parse_value(values, "DEFAULT", "my_ip", "")}
+    # Without `my_ip` in a file, Cinder finds its own address, and we do not know it.
+    with contextlib.suppress(ValueError):
+        found["target"] = option("target_ip_address") or option("iscsi_ip_address")
+    servers = [option(key) for key in SERVER_OPTIONS]
+    if "nfs" in found["driver"].lower():
+        path = option("nfs_shares_config", "/etc/cinder/nfs_shares")
+        has_one_share = option("nas_host") and option("nas_share_path")
+        shares = re.findall(r"^ *([^#\s]+:/)\S*(.*)", "" if has_one_share else read_named_file(path, place) or "", re.M)
+        if not shares and not option("nas_host") and option("nfs_shares_config"):
+            found["unread"] = f"{path} cannot be read, or names no share"
+        servers += [server for server, _ in shares]
+        # Cinder hands a share's options to Nova. The VMstore driver adds `nolock`.
+        added = ",nolock" if "vmstore" in driver else ""
+        found["mounts"] = [options + added for _, options in shares or [("", option("nas_mount_options"))]]
+        found["own_mount"] = option("nas_mount_options") or option("nfs_mount_options")
+    return {**found, "servers": " ".join(servers)}
 
 
-def read_cinder_stores(values: dict, directory: str) -> list:
-    text = follow_references(values, "DEFAULT", values.get(("DEFAULT", "enabled_backends"), ""))
-    names = [name.strip() for name in text.split(",") if name.strip()]
-    if any(re.search(r"[$=\n]", name) for name in names):
-        raise Unreadable(f"{directory}: the value of enabled_backends is not understood")
-    return [{"name": f"Cinder's backend {name}", **read_backend(values, name, directory)} for name in names]
+def read_cinder_stores(values, place):
+    stores = []
+    for name in parse_value(values, "DEFAULT", "enabled_backends", "").replace(",", " ").split():
+        try:
+            found = read_backend(values, section_name(name), place)
+        except ValueError:
+            found = {"unread": "one of its options in cinder.conf is not understood"}
+        stores.append({"name": f"Cinder's backend {name}", **found})
+    return stores
 
 
 def read_portals() -> str:
     """Returns the addresses of this host's sessions of iSCSI and NVMe. Most arrays' are in no file of Cinder."""
-    iscsi = [read_first(path).strip() for path in glob.glob(f"{SYS}/class/iscsi_connection/*/persistent_address")]
-    nvme = "".join(read_first(path) for path in glob.glob(f"{SYS}/class/nvme/*/address"))
-    return " ".join(sorted({*iscsi, *re.findall(r"\btraddr=([\da-f.:]+),", nvme)}))
+    iscsi = [read_first(path) or "" for path in glob.glob(f"{SYS}/class/iscsi_connection/*/persistent_address")]
+    nvme = "".join(read_first(path) or "" for path in glob.glob(f"{SYS}/class/nvme/*/address"))
+    return " ".join(sorted({*map(str.strip, iscsi), *re.findall(r"\btraddr=([\da-f.:]+),", nvme)}))
 
 
-def read_options(service, directory, files, is_kolla):
+def read_options(service, files, place):
     """Yields each option with the file that sets it. For a default, that is the first file."""
-    values, origins = {}, {}
+    values, origins = {("DEFAULT", "state_path"): f"/var/lib/{SERVICES[service][0]}"}, {}
     for path in files:
         assignments = read_assignments(path)
         values.update(assignments)
         origins.update(dict.fromkeys(assignments, path))
     values = {**{new: values[old] for old, new in OLD_NAMES.items() if old in values}, **values}
     if service == "cinder-volume":
-        yield {"key": "stores", "value": read_cinder_stores(values, directory)}
+        try:
+            yield {"key": "stores", "value": read_cinder_stores(values, place)}
+        except ValueError:
+            yield {"error": f"{files[0]}: the value of enabled_backends is not understood"}
     if service == "nova-compute":
         try:
-            disks = read_disks(values, is_kolla)
+            disks = read_disks(values, place)
         except (OSError, ValueError):
             disks = {"kind": "unknown"}
         yield {"key": "disks", "value": disks, "file": origins.get(("libvirt", "images_type"), files[0])}
-        yield {"key": "stores", "value": read_nova_stores(values, disks, directory)}
         yield {"key": "portals", "value": read_portals()}
     for section, key, default in SERVICES[service][2]:
         file = origins.get((section, key), files[0])
         try:
-            value = parse_value(values, section, key, default) if values.get((section, key)) else default
+            value = parse_value(values, section, key, default)
             yield {"key": key, "value": value, "default": default, "file": file}
         except (KeyError, ValueError):
             yield {"error": f"{file}: the value of {key} is not understood"}
+
+
+def is_same_file(one, other):
+    try:
+        return os.path.samefile(one, other)
+    except OSError:
+        return False
 
 
 def read_services(etc, kolla_dir, roles):
@@ -320,11 +359,14 @@ def read_services(etc, kolla_dir, roles):
     is_kolla = any(os.path.isdir(os.path.join(kolla_dir, service)) for service in SERVICES)
     for service, (project, role, _) in SERVICES.items():
         directory = os.path.join(kolla_dir, service) if is_kolla else os.path.join(etc, project)
-        files = list_files(directory, project, service)
+        process = find_process(service) if service in ("nova-compute", "cinder-volume") else None
+        # The paths on a command line are ours only if that process runs in no container.
+        is_on_host = process and not is_kolla and is_same_file(f"{process}/root", "/")
+        files = list_files(directory, project, service, process if is_on_host else None)
         if role not in [*roles, "any"] or not files:
             continue
         try:
-            results = list(read_options(service, directory, files, is_kolla))
+            results = list(read_options(service, files, Place(directory, is_kolla, process)))
         except Unreadable as error:
             results = [{"error": str(error)}]
         yield from ({"service": service, **result} for result in results)

@@ -1,7 +1,8 @@
 """Prints, as JSON, how this host would reach each of the servers in the arguments.
 
 It only asks the kernel's routing table, and sends nothing to those servers. For each, it prints the
-`source` address, and the `interfaces` that lead there. A name that cannot be resolved is left out.
+`source` address, the `interfaces` that lead there, and whether the server is this host (`is_own`). A name
+that cannot be resolved is left out.
 """
 
 import ipaddress
@@ -32,7 +33,7 @@ def read_route(server: str, own_addresses: str) -> object:
         own = ipaddress.ip_interface(text)
         if str(own.ip) == source or ipaddress.ip_address(server) in own.network:
             interfaces.add(name)
-    return {"source": source, "interfaces": sorted(interfaces)}
+    return {"source": source, "interfaces": sorted(interfaces), "is_own": route.startswith("local ")}
 
 
 routes, listing = {}, run_ip("address", "show")

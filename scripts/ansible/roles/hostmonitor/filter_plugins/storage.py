@@ -1,22 +1,23 @@
 """Filters that sum up where the VMs have their disks, and what a block in Ceph needs to know.
 
-A *store* is one place for disks: Nova's own, or a backend of Cinder. It has a `name`, a `kind`, and the
-addresses of its `servers`. storage_objections.py compares the stores with the operator's variables.
+A *store* is one place for disks: Nova's own, or a backend of Cinder. It has a `name`, a `kind`, the
+addresses of its `servers`, and the `hosts` whose files name it. If a file about it cannot be read, `unread`
+says so. storage_objections.py compares the stores with the operator's variables.
 """
 
 import ipaddress
 import json
 import re
-from collections.abc import Mapping
+from itertools import product
 from typing import Any
-
-from ansible.module_utils.parsing.convert_bool import boolean
 
 Facts = dict[str, Any]
 
 # The first pattern that matches a driver's name and protocol gives its kind. Any other driver is an `array`.
 KINDS_OF_DRIVERS = [
-    (r"\.RBDDriver|_backend_ceph$", "ceph"),
+    (r"^$", "unknown"),
+    (r"\.RBDDriver", "ceph"),
+    (r"\bLVM\w*Driver|\.(SPDK|BlockDevice|LinstorIscsi)Driver", "host"),
     (r"(?i)nfs|quobyte|gpfs|vzstorage", "files"),
     (r"FC|Fc[A-Z]|[Ff]ibre|[ ._]fc\b", "fibre-channel"),
 ]
@@ -25,7 +26,10 @@ KIND_TEXTS = {
     "files": "on NFS or another shared file system",
     "fibre-channel": "on Fibre Channel",
     "array": "on block storage",
+    "host": "on the host of cinder-volume",
+    "unknown": "on unknown storage",
 }
+NFS_VERSION = r"(?:\b|-o)(?:vers=|nfsvers=|v)(\d)\b"
 # hostmonitor's own default for `vm_users`.
 USUAL_VM_USERS = {"cinder", "nova"}
 
@@ -42,35 +46,97 @@ def parse_servers(text: str) -> list[str]:
     return list(dict.fromkeys(servers))
 
 
-def store_of(found: Facts) -> Facts:
-    kind = next((kind for pattern, kind in KINDS_OF_DRIVERS if re.search(pattern, found["driver"])), "array")
-    servers = parse_servers(found.get("mon_host" if kind == "ceph" else "servers", ""))
-    return {**found, "kind": kind, "servers": servers, "text": f"{found['name']} {KIND_TEXTS[kind]}"}
-
-
-def declared_stores(variables: Facts) -> list[Facts]:
-    """Returns the stores in one host's variables of kolla-ansible or openstack-ansible."""
-    found = []
-    if boolean(variables.get("enable_cinder", True), strict=False):
-        found += [
-            {"name": f"the volumes of {name}", "driver": name}
-            for name, value in variables.items()
-            if "cinder_backend_" in name and boolean(value, strict=False)
-        ]
-    backends = variables.get("cinder_backends")
-    for name, options in backends.items() if isinstance(backends, Mapping) else []:
-        if isinstance(options, Mapping):
-            words = [str(value) for key, value in options.items() if key.endswith(("volume_driver", "_protocol"))]
-            found.append({"name": f"Cinder's backend {name}", "driver": " ".join(words)})
-    return [store_of(each) for each in found]
+def store_of(found: Facts, service: str, hosts: list[str]) -> Facts:
+    kind = next((kind for pattern, kind in KINDS_OF_DRIVERS if re.search(pattern, found.get("driver", ""))), "array")
+    own_address, target = found.get("own_address", ""), found.get("target", "")
+    # `target_ip_address` defaults to the address of cinder-volume, which is not that of an array.
+    target = target or own_address if kind == "host" else "" if target == own_address else target
+    servers = parse_servers(found.get("mon_host", "") if kind == "ceph" else f"{target} {found.get('servers', '')}")
+    text = f"{found['name']} {KIND_TEXTS[kind]}"
+    return {**found, "kind": kind, "servers": servers, "text": text, "service": service, "hosts": hosts}
 
 
 def is_same_cluster(one: Facts, other: Facts) -> bool:
+    """Whether their files prove that two stores are in one Ceph cluster. The name of a file proves nothing."""
+    if "unread" in one or "unread" in other:
+        return False
     if one.get("fsid") and other.get("fsid"):
-        return bool(one["fsid"] == other["fsid"])
-    if one["servers"] and other["servers"]:
-        return not set(one["servers"]).isdisjoint(other["servers"])
-    return one.get("ceph_conf") == other.get("ceph_conf")
+        return bool(one["fsid"].lower() == other["fsid"].lower())
+    return not set(one["servers"]).isdisjoint(other["servers"])
+
+
+def locking_nfs_version(options: str) -> int:
+    """Returns the version that these options of a mount ask for, or 0 if none, or if no lock reaches the server."""
+    versions = re.findall(NFS_VERSION, options)
+    locks = re.findall(r"\b(?:no)?lock\b", options)
+    is_local = locks[-1:] == ["nolock"] or re.search("local_lock=(all|posix)", options)
+    return 0 if is_local or not versions else max(int(versions[-1]), 3)
+
+
+def is_on_nfs_3(store: Facts, nova_options: set[str]) -> bool:
+    """Whether a compute host mounts the store with NFS 3 and locks.
+
+    Nova mounts a volume with its own `nfs_mount_options`, and then with those of the share. If neither names a
+    version, the one with which Cinder mounts the share is probably the only one that the server offers.
+    """
+    for first, share in product(nova_options if store["service"] == "cinder-volume" else [""], store.get("mounts", [])):
+        options = f"{first},{share}"
+        if not re.search(NFS_VERSION, options):
+            options = f"{store.get('own_mount', '')},{options}"
+        if locking_nfs_version(options) == 3:
+            return True
+    return False
+
+
+def nova_store_names(stores: list[Facts]) -> dict[str, str]:
+    """Returns a name for each host's store of Nova. Hosts get one name only if their files prove one store."""
+    names = {}
+    for store in (each for each in stores if each.get("path") and "unread" not in each):
+        if store["kind"] == "ceph":
+            same = [other for other in stores if other["kind"] == "ceph" and is_same_cluster(store, other)]
+            fsids = {other["fsid"].lower() for other in same if other.get("fsid")}
+            monitors = {server for other in same for server in other["servers"]}
+            cluster = min(fsids) if len(fsids) == 1 else f"at {', '.join(sorted(monitors))}"
+            name = f"the pool {store['path']} of the Ceph cluster {cluster}"
+        else:
+            name = store["path"]
+        names.update(dict.fromkeys(store["hosts"], name))
+    return names
+
+
+def nova_disks(found: Facts, in_play: list[str], declared: dict[str, str], earlier: Facts) -> Facts:
+    """Returns `vm_disks`, which is empty if it is unknown, and the stores and hosts that have decided it.
+
+    `declared` is what the inventory says of each compute host. It can only show that disks are local. `earlier` is
+    the installed configuration, which stands in for the hosts that are not in the play.
+    """
+    stores = [store for store in found["stores"] if store["service"] == "nova-compute"]
+    names = nova_store_names(stores)
+    seen = {host: found["disks"].get(host, "files") for host in in_play}
+    local = [host for host in in_play if seen[host] == "local" or (seen[host], declared[host]) == ("files", "local")]
+    # The checklist needs the version of NFS. An export is one store even if its hosts differ in that.
+    versions: dict[str, set[int]] = {name: set() for name in names.values()}
+    for store in stores:
+        for host in set(store["hosts"]) & set(names):
+            versions[names[host]].update(filter(None, map(locking_nfs_version, store.get("mounts", []))))
+    is_local, unconfirmed = bool(local), [host for host in in_play if host not in names]
+    if left_out := sorted(set(declared) - set(in_play)):
+        # Compat 0.9.0: that release named a Ceph cluster by the path of its file.
+        kept = [
+            text for text in earlier.get("nova", {}).get("disk_stores", []) if not re.match("the pool .* of /", text)
+        ]
+        for name, version in re.findall(r"^(.+?)(?: \(NFS (\d)\))?$", "\n".join(kept), re.MULTILINE):
+            versions.setdefault(name, set()).update(map(int, version))
+        by_inventory = "local" if any(declared[host] == "local" for host in left_out) else ""
+        is_local |= earlier.get("vm_disks", by_inventory) in ("local", "ask")
+        if not (kept and earlier["nova"].get("shared_disks_verified")):
+            unconfirmed += left_out
+    return {
+        "vm_disks": "local" if is_local else "shared" if len(versions) == 1 and not unconfirmed else "",
+        "stores": [f"{name} (NFS {min(own)})" if own else name for name, own in sorted(versions.items())],
+        "local_hosts": [host for host in in_play if seen[host] == "local"],
+        "unconfirmed": unconfirmed,
+    }
 
 
 def fitting_configuration(kinds: set[str], has_several_clusters: bool) -> str:
@@ -86,52 +152,64 @@ def outputs_by_host(results: list[Facts]) -> Facts:
     return {result["item"]: json.loads(result["stdout"]) for result in results if result.get("rc") == 0}
 
 
+def values_by_host(settings: list[Facts], service: str, key: str) -> Facts:
+    own = [each for each in settings if (each["service"], each.get("key")) == (service, key)]
+    return {host: each["value"] for each in own for host in each["hosts"]}
+
+
+def unknown_stores(settings: list[Facts], service: str, name: str, hosts: list[str]) -> list[Facts]:
+    """Returns a store for each of these hosts, on which the files of the service did not show their storage."""
+    errors = {
+        host: each["error"]
+        for each in settings
+        if each["service"] == service and "error" in each
+        for host in each["hosts"]
+    }
+    usual = f"the files of {service} could not be read, or are not understood"
+    return [store_of({"name": name, "unread": errors.get(host, usual)}, service, [host]) for host in hosts]
+
+
 def storage(
-    settings: list[Facts],
-    outside: Facts,
-    volume_hosts: list[str],
-    variables: list[Facts],
-    declared_disks: dict[str, str],
+    settings: list[Facts], outside: Facts, computes: list[str], volume_hosts: list[str], needed: list[str]
 ) -> Facts:
     """Sums up the `settings` of the play's hosts, and those of the hosts of cinder-volume `outside` the play.
 
     `volume_hosts` are those that the inventory names for cinder-volume. If it names any, a cinder.conf
-    on another host is that of Cinder's API, or is left over.
+    on another host is that of Cinder's API, or is left over. A `needed` host without one has unknown backends.
     """
     settings = [*settings, *({**each, "hosts": [host]} for host, own in outside.items() for each in own)]
-    nova = [each for each in settings if each["service"] == "nova-compute"]
-    cinder = [each for each in settings if each["service"] == "cinder-volume"]
-    cinder = [each for each in cinder if not volume_hosts or set(each["hosts"]) & set(volume_hosts)]
-    stores = [
-        {**store_of(found), "hosts": each["hosts"], "service": each["service"]}
-        for each in nova + cinder
-        if each.get("key") == "stores"
-        for found in each["value"]
-    ]
-    # The variables also show a backend that is not deployed yet, or whose host cannot be read.
-    declared = [store for own in variables for store in declared_stores(own)]
-    if any(disks.startswith("nfs:") for disks in declared_disks.values()):
-        declared.append(store_of({"name": "Nova's disks", "driver": "nfs"}))
-    seen_kinds = {store["kind"] for store in stores}
-    stores += [store for store in declared if store["kind"] not in seen_kinds]
-    in_ceph = [store for store in stores if store["kind"] == "ceph"]
+    stores = []
+    for each in settings:
+        if each.get("key") == "disks" and "store" in each["value"]:
+            stores.append(store_of({"name": "Nova's disks", **each["value"]["store"]}, "nova-compute", each["hosts"]))
+    disks = {host: value["kind"] for host, value in values_by_host(settings, "nova-compute", "disks").items()}
+    unknown = [host for host in computes if disks.get(host, "unknown") == "unknown"]
+    stores += unknown_stores(settings, "nova-compute", "Nova's disks", unknown)
+
+    with_files = [host for each in settings if each["service"] == "cinder-volume" for host in each["hosts"]]
+    expected = [host for host in volume_hosts or with_files or needed if host in with_files + needed]
+    backends = values_by_host(settings, "cinder-volume", "stores")
+    stores += [store_of(found, "cinder-volume", [host]) for host in expected for found in backends.get(host, [])]
+    stores += unknown_stores(
+        settings, "cinder-volume", "Cinder's backends", [host for host in expected if host not in backends]
+    )
+
+    in_ceph = [store for store in stores if store["kind"] == "ceph" and "unread" not in store]
     has_several_clusters = not all(is_same_cluster(one, other) for one in in_ceph for other in in_ceph)
-    has_array = any(store["kind"] == "array" for store in stores)
-    sessions = [each["value"] for each in nova if has_array and each.get("key") == "portals"]
-    portals = parse_servers(" ".join(sessions))
+    kinds = {store["kind"] for store in stores} - {"unknown"}
+    sessions = values_by_host(settings, "nova-compute", "portals") if kinds & {"array", "host"} else {}
+    portals = parse_servers(" ".join(sessions.values()))
+    nova_mounts = values_by_host(settings, "nova-compute", "nfs_mount_options").values()
     return {
         "stores": stores,
+        "disks": disks,
         "has_several_clusters": has_several_clusters,
-        "fits": fitting_configuration({store["kind"] for store in stores}, has_several_clusters),
+        "fits": fitting_configuration(kinds, has_several_clusters),
         "portals": portals,
         "servers": sorted({*portals, *(server for store in stores for server in store["servers"])}),
-        "is_cinder_read": any(each.get("key") == "stores" for each in cinder),
-        "single_path_hosts": [
-            host
-            for each in nova
-            if each.get("key") == "volume_use_multipath" and not each["value"]
-            for host in each["hosts"]
-        ],
+        "is_cinder_read": any(host in backends for host in expected),
+        "multipath": values_by_host(settings, "nova-compute", "volume_use_multipath"),
+        "on_nfs_3": [store["text"] for store in stores if is_on_nfs_3(store, set(nova_mounts) or {""})],
     }
 
 
@@ -150,7 +228,7 @@ def ceph_access(found: Facts, routes: Facts, computes: list[str], monitors: list
     if users - USUAL_VM_USERS:
         access["vm_users"] = sorted(users | USUAL_VM_USERS)
     # hostmonitor ignores Ceph's clients at these addresses, so none may be a compute host's.
-    hosts = {host for store in in_ceph if store.get("service") == "cinder-volume" for host in store["hosts"]}
+    hosts = {host for store in in_ceph if store["service"] == "cinder-volume" for host in store["hosts"]}
     sources = {
         routes.get(host, {}).get(monitor, {}).get("source", "")
         for host in hosts - set(computes)
@@ -168,5 +246,6 @@ class FilterModule:
             "hostmonitor_parse_servers": parse_servers,
             "hostmonitor_outputs_by_host": outputs_by_host,
             "hostmonitor_sum_up_storage": storage,
+            "hostmonitor_nova_disks": nova_disks,
             "hostmonitor_ceph_access": ceph_access,
         }

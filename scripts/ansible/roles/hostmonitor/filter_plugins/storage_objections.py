@@ -1,6 +1,7 @@
 """A filter that compares the operator's variables with the stores that storage.py has found.
 
-An objection is *certain* if the hosts' files prove that a disk is not protected. Any other may have a
+An objection is *certain* if the hosts' files prove that the operator's choice leaves a disk unprotected. Only that
+can stop the playbook. With one that is *unfit*, no choice is known to protect every disk. A *doubt* may have a
 good reason that the playbook cannot see.
 """
 
@@ -10,9 +11,9 @@ from itertools import product
 from typing import Any
 
 Facts = dict[str, Any]
-Objections = Iterator[tuple[bool, str]]
+Objections = Iterator[tuple[str, str]]
 
-CERTAIN, DOUBT = True, False
+CERTAIN, UNFIT, DOUBT = "certain", "unfit", "doubt"
 FABRICS = ("storage", "storage2")
 SESSIONS = "the attached volumes"
 NFS_WAIT_SECONDS = 120
@@ -31,7 +32,7 @@ def stores_text(storage: Facts, *kinds: str) -> str:
 
 def configuration_objections(storage: Facts, chosen: Facts) -> Objections:
     remedy = f"hostmonitor_recommended: {storage['fits']}"
-    beyond_block = stores_text(storage, "array", "fibre-channel", "files")
+    beyond_block = stores_text(storage, "array", "host", "fibre-channel", "files")
     if storage["has_several_clusters"] and not beyond_block:
         beyond_block = f"a second Ceph cluster ({stores_text(storage, 'ceph')})"
     on_files = stores_text(storage, "files")
@@ -49,6 +50,57 @@ def configuration_objections(storage: Facts, chosen: Facts) -> Objections:
         yield DOUBT, f"wait_period_after_service_update: {locks} Set it to {NFS_WAIT_SECONDS} in masakari.conf."
 
 
+def unreliable_objections(storage: Facts) -> Objections:
+    """Objects to storage that is unknown, or on which no evacuation can start a VM."""
+    unread: dict[tuple[str, str], list[str]] = {}
+    for store in (each for each in storage["stores"] if "unread" in each):
+        unread.setdefault((store["name"], store["unread"]), []).extend(store["hosts"])
+    for (name, reason), hosts in unread.items():
+        text = (
+            f"The storage of {name} is unknown on {listed(sorted(hosts))}: {reason}. Check ssh, sudo and the files "
+            "there, or compare that storage with docs/recommended.md yourself."
+        )
+        yield UNFIT, text
+    if storage["on_nfs_3"]:
+        text = (
+            f"NFS 3 with locks is used for {listed(storage['on_nfs_3'])}. A failed host keeps its locks until it "
+            "returns, so its VMs cannot start elsewhere. Mount with NFS 4: see docs/storage.md#nfs."
+        )
+        yield UNFIT, text
+
+
+def server_objections(storage: Facts, own_names: set[str], routes: Facts) -> Objections:
+    """Objects to disks that this compute host serves. `own_names` are its name, and those of its containers."""
+    for store in storage["stores"]:
+        has_own_export = store.get("mounts") and any(
+            routes.get(server, {}).get("is_own") for server in store["servers"]
+        )
+        if {"host": not own_names.isdisjoint(store["hosts"]), "files": has_own_export}.get(store["kind"]):
+            text = (
+                f"Compute hosts serve {store['name']}: HOSTS. If such a host fails or is powered off, VMs on all hosts "
+                "lose those disks, and no evacuation can start them. "
+                "See docs/storage.md#volumes-that-a-compute-host-serves."
+            )
+            yield UNFIT, text
+
+
+def single_fabric_objections(storage: Facts, host: str, interfaces: dict[str, str], spare: list[str]) -> Objections:
+    """Objects to multipath with one monitored fabric, until attached volumes show the paths."""
+    may_have_paths = any(
+        store["kind"] == "array" or (store["kind"] == "host" and len(store["servers"]) > 1)
+        for store in storage["stores"]
+    )
+    is_single = "storage" in interfaces and "storage2" not in interfaces
+    if is_single and spare and may_have_paths and storage["multipath"].get(host) and not storage["portals"]:
+        text = (
+            "hostmonitor_storage2_interface: it is not set, although Nova's volume_use_multipath is true on HOSTS. "
+            f"A host that loses only {interfaces['storage']} is evacuated, and with fencing powered off, even if "
+            f"another path works. If the volumes also have a path over {listed(spare)}, name that interface. "
+            "See docs/storage.md#two-fabrics."
+        )
+        yield DOUBT, text
+
+
 def second_fabric_objections(storage: Facts, host: str, interfaces: dict[str, str]) -> Objections:
     if "storage2" not in interfaces:
         return
@@ -59,9 +111,9 @@ def second_fabric_objections(storage: Facts, host: str, interfaces: dict[str, st
                 f"hostmonitor_{network}_interface: on HOSTS, {interfaces[network]} is also the interface of the "
                 f"{other} network. {harm} Name both fabrics, or remove {name}."
             )
-            yield network == "storage2", text
+            yield CERTAIN if network == "storage2" else DOUBT, text
             break
-    if host in storage["single_path_hosts"]:
+    if storage["multipath"].get(host) is False:
         text = (
             f"{name}: Nova's volume_use_multipath is false on HOSTS, so each volume uses only one fabric. {harm} "
             "Set it to true in [libvirt], and live-migrate the VMs, because a volume that is already attached "
@@ -74,7 +126,12 @@ def second_fabric_objections(storage: Facts, host: str, interfaces: dict[str, st
 
 def paths_of(storage: Facts, monitors: list[str], routes: Facts) -> dict[str, set[str]]:
     """Returns the interfaces over which a host reaches each store whose servers are known."""
-    servers = [(store["text"], store["servers"]) for store in storage["stores"]]
+    servers = []
+    for store in storage["stores"]:
+        # Any monitor or portal leads to a disk, but a file is on only one of the servers.
+        is_split = store["kind"] == "files" and len(store["servers"]) > 1
+        each = [(f"{store['text']} at {server}", [server]) for server in store["servers"]]
+        servers += each if is_split else [(store["text"], store["servers"])]
     if not any(store["kind"] == "ceph" and store["servers"] for store in storage["stores"]):
         servers.append(("Ceph's monitors", monitors))
     paths: dict[str, set[str]] = {}
@@ -90,7 +147,10 @@ def route_objections(storage: Facts, interfaces: dict[str, str], paths: dict[str
     used = {name for names in paths.values() for name in names}
     found = "; ".join(f"{text}: {listed(sorted(names)) or 'no route'}" for text, names in paths.items())
     # An array's portals are known only as far as volumes are attached.
-    is_complete = all(store["kind"] != "array" and store["servers"] for store in storage["stores"])
+    is_complete = all(
+        store["kind"] not in ("array", "host") and store["servers"] and "unread" not in store
+        for store in storage["stores"]
+    )
     wrong = {network: name for network, name in monitored.items() if name not in used}
     for network, name in wrong.items():
         text = (
@@ -98,7 +158,7 @@ def route_objections(storage: Facts, interfaces: dict[str, str], paths: dict[str
             "A host that loses its disks would be left alone, and a healthy one could be evacuated. "
             "Name the interface over which the VMs reach their disks."
         )
-        yield is_complete and bool(used), text
+        yield CERTAIN if is_complete and used else DOUBT, text
     unmonitored = [text for text, names in paths.items() if names.isdisjoint(monitored.values())]
     if unmonitored and not wrong:
         text = (
@@ -114,13 +174,12 @@ def route_objections(storage: Facts, interfaces: dict[str, str], paths: dict[str
         yield DOUBT, text
 
 
-def guessed_objections(storage: Facts, interfaces: dict[str, str], all_interfaces: Iterable[str]) -> Objections:
+def guessed_objections(storage: Facts, interfaces: dict[str, str], spare: list[str]) -> Objections:
     """Judges the storage interface of a host if no address of the storage is known."""
     name, own = "hostmonitor_storage_interface", interfaces.get("storage")
-    over_ip = stores_text(storage, "ceph", "files", "array")
+    over_ip = stores_text(storage, "ceph", "files", "array", "host")
     has_fibre_channel = bool(stores_text(storage, "fibre-channel"))
     shared_with = [network for network in interfaces if network not in FABRICS and interfaces[network] == own]
-    spare = [each for each in all_interfaces if each not in interfaces.values() and not each.startswith(LOCAL_BRIDGES)]
     harm = "A host that loses only this link would be evacuated, although its VMs have their disks."
     if own is None and over_ip and not has_fibre_channel:
         text = (
@@ -133,25 +192,36 @@ def guessed_objections(storage: Facts, interfaces: dict[str, str], all_interface
     elif shared_with and spare and "storage2" not in interfaces:
         text = (
             f"{name}: on HOSTS, {own} is also the interface of the {shared_with[0]} network. "
-            f"If the VMs reach their disks over {listed(sorted(spare))} instead, name that interface."
+            f"If the VMs reach their disks over {listed(spare)} instead, name that interface."
         )
         yield DOUBT, text
 
 
 def storage_objections(storage: Facts, chosen: Facts, computes: list[Facts], routes: Facts) -> list[Facts]:
     """Returns each objection once, with the names of its hosts in place of HOSTS."""
-    found: dict[tuple[bool, str], list[str]] = {each: [] for each in configuration_objections(storage, chosen)}
+    general = [*configuration_objections(storage, chosen), *unreliable_objections(storage)]
+    found: dict[tuple[str, str], list[str]] = {each: [] for each in general}
     for compute in computes:
         host, interfaces = compute["inventory_hostname"], compute["_hostmonitor_own_interfaces"]
-        if paths := paths_of(storage, chosen["monitors"], routes.get(host, {})):
-            own = route_objections(storage, interfaces, paths)
-        else:
-            own = guessed_objections(storage, interfaces, json.loads(compute["_hostmonitor_bindable"]["stdout"]))
-        for objection in [*second_fabric_objections(storage, host, interfaces), *own]:
+        unused = set(json.loads(compute["_hostmonitor_bindable"]["stdout"])) - set(interfaces.values())
+        spare = sorted(name for name in unused if not name.startswith(LOCAL_BRIDGES))
+        containers = {
+            each["inventory_hostname"] for each in chosen["volume_hosts"] if each.get("physical_host") == host
+        }
+        paths = paths_of(storage, chosen["monitors"], routes.get(host, {}))
+        for objection in [
+            *server_objections(storage, {host, *containers}, routes.get(host, {})),
+            *single_fabric_objections(storage, host, interfaces, spare),
+            *second_fabric_objections(storage, host, interfaces),
+            *(
+                route_objections(storage, interfaces, paths)
+                if paths
+                else guessed_objections(storage, interfaces, spare)
+            ),
+        ]:
             found.setdefault(objection, []).append(host)
     return [
-        {"is_certain": is_certain, "text": text.replace("HOSTS", listed(sorted(hosts)))}
-        for (is_certain, text), hosts in found.items()
+        {"level": level, "text": text.replace("HOSTS", listed(sorted(hosts)))} for (level, text), hosts in found.items()
     ]
 
 

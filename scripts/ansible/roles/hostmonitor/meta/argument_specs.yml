@@ -120,7 +120,7 @@ argument_specs:
       hostmonitor_recommended:
         description: "Selects the recommended configuration for the VMs' storage: C(ceph), C(block) or C(nfs). It enables
           fencing, so the BMCs need a login, and C(ceph) also needs the C(key) in C(hostmonitor_block). All other
-          variables take precedence. The playbook stops if the choice cannot protect every disk."
+          variables take precedence. The playbook stops if the hosts' files prove that the choice does not fit."
         type: str
         choices:
           - ""

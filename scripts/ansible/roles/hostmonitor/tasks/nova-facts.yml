@@ -20,8 +20,8 @@
     _hostmonitor_nova_facts: "{{ lookup('ansible.builtin.template', 'nova-facts.yaml.j2') | from_yaml }}"
   run_once: true
 
-# A recommended configuration never erases a disk without asking.
+# A recommended configuration never erases a disk without asking, also if the disks are unknown.
 - name: Set the kind of VM disks
   ansible.builtin.set_fact:
-    _hostmonitor_derived_disks: "{{ 'ask' if hostmonitor_recommended and _hostmonitor_nova_facts.vm_disks == 'local' else _hostmonitor_nova_facts.vm_disks }}"
+    _hostmonitor_derived_disks: "{{ 'ask' if hostmonitor_recommended and _hostmonitor_nova_facts.vm_disks != 'shared' else _hostmonitor_nova_facts.vm_disks }}"
   run_once: true

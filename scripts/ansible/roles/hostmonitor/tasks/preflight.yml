@@ -103,3 +103,12 @@
     success_msg: "{{ _hostmonitor_preflight.stderr_lines }}"
     quiet: "{{ not ansible_check_mode }}"
   run_once: true
+
+# The summary came before Keystone's catalog was read.
+- name: Compare Cinder's service_type with the catalog
+  ansible.builtin.debug:
+    msg: "{{ _hostmonitor_wrong_types }}"
+  vars:
+    _hostmonitor_wrong_types: "{{ _hostmonitor_warnings | select('match', 'WARNING: service_type .*/cinder') | list }}"
+  when: _hostmonitor_wrong_types | length > 0
+  run_once: true

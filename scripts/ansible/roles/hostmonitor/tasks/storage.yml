@@ -10,7 +10,7 @@
         -I,
         "-",
         "{{ _hostmonitor_etc }}",
-        "{{ node_config_directory | default(_hostmonitor_etc ~ '/kolla') }}",
+        "{{ hostvars[item].node_config_directory | default(node_config_directory) | default(_hostmonitor_etc ~ '/kolla') }}",
       ]
     stdin: "{{ lookup('ansible.builtin.file', role_path ~ '/files/read_openstack.py') }}"
   loop: "{{ _hostmonitor_volume_hosts | difference(hostmonitor_controllers + hostmonitor_computes) | sort }}"
@@ -25,15 +25,21 @@
 - name: Sum up Nova's disks and Cinder's backends
   ansible.builtin.set_fact:
     _hostmonitor_storage: >-
-      {{ _hostmonitor_openstack | hostmonitor_sum_up_storage(_hostmonitor_outside, _hostmonitor_volume_hosts,
-      ([inventory_hostname] + _hostmonitor_volume_hosts) | hostmonitor_host_values(_hostmonitor_cinder_variables), _hostmonitor_declared_disks) }}
+      {{ _hostmonitor_openstack | hostmonitor_sum_up_storage(_hostmonitor_outside, hostmonitor_computes | select('in', ansible_play_hosts) | list,
+      _hostmonitor_volume_hosts, _hostmonitor_needed) }}
     _hostmonitor_own_monitors: "{{ _hostmonitor_own_block.mon_host | default('', true) | string | hostmonitor_parse_servers }}"
     _hostmonitor_read_outside: "{{ _hostmonitor_outside | list }}"
-    _hostmonitor_unread_outside: >-
-      {{ _hostmonitor_volume_hosts | difference(hostmonitor_controllers + hostmonitor_computes + _hostmonitor_outside | list) | sort }}
+    _hostmonitor_unread_outside: "{{ _hostmonitor_unreachable }}"
   vars:
     _hostmonitor_outside: "{{ _hostmonitor_outside_settings.results | default([]) | hostmonitor_outputs_by_host }}"
-    _hostmonitor_cinder_variables: "{{ ['enable_cinder', 'cinder_backends'] + q('ansible.builtin.varnames', '^(enable_)?cinder_backend_') }}"
+    _hostmonitor_unreachable: >-
+      {{ _hostmonitor_volume_hosts | difference(hostmonitor_controllers + hostmonitor_computes + _hostmonitor_outside | list) | sort }}
+    _hostmonitor_declared: "{{ ['enable_cinder', 'cinder_backends'] | hostmonitor_own_values }}"
+    # The hosts on which a cinder.conf is missed. kolla-ansible's inventory has that group even without Cinder.
+    _hostmonitor_needed: >-
+      {{ _hostmonitor_volume_hosts or hostmonitor_controllers
+      if _hostmonitor_declared.enable_cinder | default(false) | bool or _hostmonitor_declared.cinder_backends | default(false)
+      else _hostmonitor_unreachable if _hostmonitor_is_kolla | bool else _hostmonitor_volume_hosts }}
   run_once: true
 
 - name: Read each host's routes to the storage
@@ -87,4 +93,5 @@
       has_block: "{{ _hostmonitor_keeps_block | bool }}"
       monitors: "{{ _hostmonitor_own_monitors }}"
       wait: "{{ _hostmonitor_masakari_wait }}"
+      volume_hosts: "{{ _hostmonitor_volume_hosts | hostmonitor_host_values(['physical_host']) }}"
   run_once: true

@@ -12,8 +12,8 @@
       {% for host in hostmonitor_computes | hostmonitor_host_values(_hostmonitor_disk_variables + ['network_interface', 'provider_networks']) %}
       {% set home = host.nova_system_home_folder | default('/var/lib/nova') %}
       {% set mounts = host.nova_nfs_client | default([], true) | map(attribute='local_path', default='') | map('regex_replace', '/+$', '') %}
-      {% if mounts | intersect([home, home ~ '/instances']) %} nfs:{{ home }}/instances
-      {% elif host.nova_backend_ceph | default(false) | bool or host.nova_libvirt_images_rbd_pool | default('') %} ceph
+      {% if mounts | intersect([home, home ~ '/instances']) or host.nova_backend_ceph | default(false) | bool
+      or host.nova_libvirt_images_rbd_pool | default('') %} shared
       {% elif '/' in host.nova_instance_datadir_volume | default('') or not host.enable_nova_libvirt_container | default(true) | bool %} unknown
       {% elif _hostmonitor_is_kolla | bool or 'nova_backend_ceph' in host or 'network_interface' in host
       or 'nova_libvirt_images_rbd_pool' in host or 'provider_networks' in host %} local
@@ -22,11 +22,11 @@
       {% endfor %}
   run_once: true
 
-- name: Derive the kind of VM disks, and what else the checklist needs
-  ansible.builtin.import_tasks: nova-facts.yml
-
 - name: Find out where the VMs have their disks
   ansible.builtin.import_tasks: storage.yml
+
+- name: Derive the kind of VM disks, and what else the checklist needs
+  ansible.builtin.import_tasks: nova-facts.yml
 
 - name: Find the settings that are lost, and those that Masakari lacks
   ansible.builtin.set_fact:
@@ -50,7 +50,7 @@
     fail_msg: "{{ _hostmonitor_faults | join(' ') }} Nothing was changed."
     quiet: true
   vars:
-    _hostmonitor_faults: "{{ _hostmonitor_objections | selectattr('is_certain') | map(attribute='text') | list }}"
+    _hostmonitor_faults: "{{ _hostmonitor_objections | selectattr('level', 'eq', 'certain') | map(attribute='text') | list }}"
   when: hostmonitor_recommended | default('', true) | length > 0
   run_once: true
 
