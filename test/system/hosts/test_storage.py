@@ -265,6 +265,48 @@ class Storage(unittest.TestCase):
         self.assertEqual(storage.parse_servers(text), ["10.0.0.1", "fd00::1", "fd00::2", "mon-a", "nas", "fd00::3"])
 
 
+class PublishedConfigurations(unittest.TestCase):
+    """Each retypes what matters of a published configuration. The addresses are ours, the verdicts model-labelled."""
+
+    def assert_verdict(self, found: Any, fits: str, expected: str = "^$", fabrics: str = "eth2") -> None:
+        self.assertEqual(found["fits"], fits)
+        self.assertRegex(objections(found, fabrics, recommended=fits), expected)
+
+    def test_the_testbed_of_osism_has_volumes_on_its_nodes(self) -> None:
+        """osism/testbed 2e3a776, environments/kolla/files/overlays/cinder/cinder-volume.conf"""
+        driver = "cinder-driver-dm-clone.cinder.volume.drivers.dmclone.DMCloneVolumeDriver"
+        local = f"volume_driver = {driver}\nvolume_group = local\ntarget_helper = tgtadm\ntarget_protocol = iscsi"
+        self.assert_verdict(read(IN_CEPH, RBD, local), "block", "^warn Compute hosts serve Cinder's backend B1")
+
+    def test_the_production_example_of_openstack_ansible_has_nfs(self) -> None:
+        """openstack/openstack-ansible 19ccee7, etc/openstack_deploy/openstack_user_config.yml.prod.example"""
+        options = "nfs_mount_options=rsize=65535,wsize=65535,timeo=1200,actimeo=120\nnfs_shares_config=ROOT/shares"
+        cinder = {"cinder/cinder.conf": cinder_conf(f"{NFS}\n{options}"), "shares": "10.2.0.15:/vol/cinder\n"}
+        self.assert_verdict(read_cloud({NOVA_CONF: ""}, s1=cinder), "nfs")
+
+    def test_the_example_for_zones_of_openstack_ansible_has_several_clusters(self) -> None:
+        """openstack/openstack-ansible 4711bcf, etc/openstack_deploy/user_variables.yml.az.example"""
+        zones = {
+            f"s{zone}": {
+                "cinder/cinder.conf": cinder_conf(f"{RBD}\nrbd_ceph_conf=ROOT/ceph-az{zone}.conf"),
+                f"ceph-az{zone}.conf": f"[global]\nfsid = {zone}\nmon host = [v2:10.2.{zone}.201:3300]",
+            }
+            for zone in (1, 2, 3)
+        }
+        self.assert_verdict(read_cloud({NOVA_CONF: ""}, **zones), "block")
+
+    def test_the_guide_for_dell_powerstore_has_fibre_channel(self) -> None:
+        """openstack/cinder 0549d41, doc/source/configuration/block-storage/drivers/dell-emc-powerstore-driver.rst"""
+        driver = "volume_driver = cinder.volume.drivers.dell_emc.powerstore.driver.PowerStoreDriver"
+        found = read(MULTIPATH, f"san_ip = 10.0.0.9\nsan_password = s3cret\nstorage_protocol = FC\n{driver}")
+        self.assert_verdict(found, "block", fabrics="")
+
+    def test_the_guide_for_netapp_ontap_has_nfs(self) -> None:
+        """NetApp's OpenStack Deployment and Operations Guide for Train, on the unified driver with NFS"""
+        backend = f"{NETAPP}nfs\nnfs_shares_config=/etc/cinder/nfs_shares\nnfs_mount_options=lookupcache=pos"
+        self.assert_verdict(read("", backend, shares="10.2.0.215:/nfs/test\n10.2.0.215:/nfs2/test2"), "nfs")
+
+
 class NovaDisks(unittest.TestCase):
     def test_disks_are_shared_only_if_all_hosts_prove_one_store(self) -> None:
         one, nas = in_ceph("fsid = a\nmon_host = m1"), mounted("nfs4 nas:/vms rw")
@@ -313,7 +355,7 @@ class NovaDisks(unittest.TestCase):
             return {"vm_disks": vm_disks, "nova": {"disk_stores": [store], "shared_disks_verified": is_verified}}
 
         pool, ceph = "the pool rbd of the Ceph cluster a", in_ceph("fsid = a")
-        for host, earlier, expected in [
+        rows: list[tuple[Files, Any, tuple[str, int]]] = [
             (ceph, installed(pool), ("shared", 1)),
             (mounted("nfs4 n:/a rw"), installed("n:/a"), ("shared", 1)),
             (in_ceph("fsid = b"), installed(pool), ("", 2)),
@@ -321,7 +363,8 @@ class NovaDisks(unittest.TestCase):
             (ceph, installed(pool, vm_disks="local"), ("local", 1)),
             (ceph, installed("the pool rbd of /etc/ceph/ceph.conf"), ("", 1)),
             (ceph, {}, ("", 1)),
-        ]:
+        ]
+        for host, earlier, expected in rows:
             with self.subTest(earlier):
                 disks = disks_of(host, earlier=earlier)
                 self.assertEqual((disks["vm_disks"], len(disks["stores"])), expected)

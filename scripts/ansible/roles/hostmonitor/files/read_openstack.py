@@ -256,7 +256,7 @@ def read_disks(values, place):
     file_system, source, options = read_mount(process, resolve_link(process, os.path.normpath(path)))
     if file_system in NETWORK_FILE_SYSTEMS:
         store = {"driver": "nfs", "path": source, "servers": source if ":/" in source else ""}
-        # Other options may name a user, and differ from host to host.
+        # Only the options about locks are printed, because others differ from host to host.
         locks = [each for each in options.split(",") if "lock" in each]
         version = {"nfs": ["vers=3"], "nfs4": ["vers=4"]}.get(file_system)
         return {"kind": "shared", "store": {**store, "mounts": [",".join(version + locks)] if version else []}}
@@ -281,6 +281,9 @@ def read_backend(values, section, place):
         return read_ceph(path, option("rbd_user"), place)
     # Some drivers serve several protocols, such as NetApp's.
     protocols = [option(key) for own, key in values if own == section and key.endswith("_protocol")]
+    # A driver from outside Cinder's tree that needs a volume group is built on Cinder's driver for LVM.
+    if option("volume_group") and not driver.startswith("cinder.volume.drivers."):
+        driver = DEFAULT_DRIVER
     found = {"driver": " ".join([driver, *protocols]), "own_address": parse_value(values, "DEFAULT", "my_ip", "")}
     # Without `my_ip` in a file, Cinder finds its own address, and we do not know it.
     with contextlib.suppress(ValueError):

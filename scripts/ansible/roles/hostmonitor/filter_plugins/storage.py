@@ -50,7 +50,8 @@ def store_of(found: Facts, service: str, hosts: list[str]) -> Facts:
     kind = next((kind for pattern, kind in KINDS_OF_DRIVERS if re.search(pattern, found.get("driver", ""))), "array")
     own_address, target = found.get("own_address", ""), found.get("target", "")
     # `target_ip_address` defaults to the address of cinder-volume, which is not that of an array.
-    target = target or own_address if kind == "host" else "" if target == own_address else target
+    if target in ("", own_address):
+        target = own_address if kind == "host" else ""
     servers = parse_servers(found.get("mon_host", "") if kind == "ceph" else f"{target} {found.get('servers', '')}")
     text = f"{found['name']} {KIND_TEXTS[kind]}"
     return {**found, "kind": kind, "servers": servers, "text": text, "service": service, "hosts": hosts}
@@ -220,7 +221,9 @@ def ceph_access(found: Facts, routes: Facts, computes: list[str], monitors: list
     """
     in_ceph = [store for store in found["stores"] if store["kind"] == "ceph"]
     access: Facts = {}
-    mon_hosts = [store["mon_host"] for store in in_ceph if store.get("mon_host")]
+    mon_hosts = [
+        store["mon_host"] for store in sorted(in_ceph, key=lambda each: "unread" in each) if store.get("mon_host")
+    ]
     if mon_host := next(iter(mon_hosts), earlier.get("mon_host")):
         access["mon_host"] = mon_host
     # The usual users stay, because a volume keeps the user with which it was attached.

@@ -126,7 +126,7 @@ def second_fabric_objections(storage: Facts, host: str, interfaces: dict[str, st
 
 def paths_of(storage: Facts, monitors: list[str], routes: Facts) -> dict[str, set[str]]:
     """Returns the interfaces over which a host reaches each store whose servers are known."""
-    servers = []
+    servers: list[tuple[str, list[str]]] = []
     for store in storage["stores"]:
         # Any monitor or portal leads to a disk, but a file is on only one of the servers.
         is_split = store["kind"] == "files" and len(store["servers"]) > 1
