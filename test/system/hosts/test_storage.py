@@ -250,6 +250,7 @@ class Storage(unittest.TestCase):
         for conf, user, expected in [
             (text, "nova", "a"),
             (text, "cinder", "b"),
+            ("[mon]\nmon host = a\n[osd]\nmon host = b", "", "a"),
             (text.replace("[client]", "[mon]"), "", "c"),
         ]:
             self.assertEqual(read_cloud(in_ceph(conf, f"rbd_user = {user}"))["servers"], [expected])

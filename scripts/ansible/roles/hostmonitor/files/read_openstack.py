@@ -222,7 +222,9 @@ def parse_ceph_conf(text, user):
             section = header[1].strip()
         elif option := re.match(r"\s*(fsid|mon[ _-]+host)\s*=([^#;]*)", line):
             sections.setdefault(section, {})[re.sub("[ _-]+", "_", option[1])] = option[2].strip().strip("\"'")
-    return {**sections.get("global", {}), **sections.get("client", {}), **sections.get(f"client.{user or 'admin'}", {})}
+    # A later section wins. Older files have `mon_host` only in [mon], and clients find the monitors in [mon.NAME].
+    names = ["mon", "global", "client", f"client.{user or 'admin'}"]
+    return {key: value for name in names for key, value in sections.get(name, {}).items()}
 
 
 def read_ceph(path, user, place):
