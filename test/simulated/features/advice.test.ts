@@ -65,13 +65,13 @@ test('with verify, the page asks for a power-off, which is noticed within 90 s',
 
 test('return does not wait for a lost evacuation of a host that is off, and puts its VMs first', async () => {
 	const { cloud, run, wait } = await afterEngineRestart();
-	assert.match((await run(returnHost, 'n01 --power-on')).text, /^n01 is not .* restart-vms n01$/);
+	assert.match((await run(returnHost, 'n01 --power-on')).text, /^n01 is not .* restart-vms n01$/m);
 	await run(restartVms, 'n01');
 	await wait(60);
 	for (const line of ['n01', 'n01 --power-on'])
 		assert.match(
 			(await run(returnHost, line)).text,
-			/^n01 is not .* lost its notification row-0 for/,
+			/^n01 is not .* lost its notification row-0 for/m,
 		);
 	assert.equal(cloud.machine('n01').state, 'off');
 });

@@ -202,7 +202,8 @@ const obstacles: Readonly<Record<string, (each: Evacuating) => unknown>> = {
 		putInKv(sandbox, 'bmcs/c1', parseBmcFaults.stringify({ faults: { n1: { kind: 'foreign' } } })),
 	'its BMC has reported off for a minute while it was up': async ({ sandbox, run, boot }) => {
 		sandbox.bmcs['n1'] = { power: 'off' };
-		await run(9);
+		// Its first seconds may be old gossip.
+		await run(2 + 9);
 		boot();
 	},
 	'its BMC does not answer': ({ sandbox }) =>
@@ -218,17 +219,17 @@ const obstacles: Readonly<Record<string, (each: Evacuating) => unknown>> = {
 	'the evacuation ends while a busy Nova is awaited': ({ sandbox, given }) =>
 		makeNovaBusy(sandbox, () => Object.assign(given, { status: 'finished' })),
 	'the evacuation ends just before the power-off': async ({ given, run }) => {
-		await run(2);
+		await run(1);
 		given.status = 'finished';
 	},
 	'a pause begins just before the commit': async ({ sandbox, run }) => {
-		await run(2);
+		await run(1);
 		sandbox.after('readNetworks', () =>
 			sandbox.after('readNetworks', () => putInKv(sandbox, 'paused', pause)),
 		);
 	},
 	'an earlier release has closed its incident': async ({ sandbox, run }) => {
-		await run(2);
+		await run(1);
 		const { value, index } = storedIn(sandbox).incidents['n1'] ?? assert.fail();
 		const closed_at = sandbox.open().clock.now();
 		putInKv(sandbox, 'history/20261122T120200Z-n1', { ...value, closed_at, reason: 'returned' });
