@@ -8,7 +8,7 @@ import { whyLeft } from '#core/decide/vms/count.ts';
 import { queuesThatMayHold } from '#core/decide/vms/queued-requests.ts';
 import type { Incident } from '#core/model/incident.ts';
 import { allStrayGuests, recoveryOf, vmListOf } from '#core/model/stored-vm-lists.ts';
-import { downVmsOf, hangingVmsOf } from '#core/model/vm-list.ts';
+import { downVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import type { NotifiedHostFacts } from '../../../model/finding-facts.ts';
 import { hasTriedTooLong, vmsToEvacuate } from '../../../outage/auto-evacuation.ts';
@@ -30,8 +30,7 @@ export function waitOfRebuild(id: string, sentAt: EpochMs | undefined, host: str
 
 /** Returns the first VM of the host whose rebuild will probably never end. */
 export function hangingRebuildOf(host: string, world: World): NotifiedHostFacts['hanging'] {
-	const list = vmListOf(host, world.stored);
-	const [vm] = list ? hangingVmsOf(list) : [];
+	const vm = vmListOf(host, world.stored)?.vms?.find(({ rebuild }) => rebuild?.hangs);
 	if (!vm?.rebuild) return undefined;
 	const [{ id, name }, { since, record, on }] = [vm, vm.rebuild];
 	const sentAt = record === undefined ? undefined : since;
