@@ -68,6 +68,8 @@ SECRET_KEY = re.compile(r"pass|secret|token|key|url|connection")
 NETWORK_FILE_SYSTEMS = {"nfs", "nfs4", "ceph", "fuse.glusterfs", "lustre", "cifs"}
 # A mount of these does not show whether another host has mounted the same one.
 NAMELESS_FILE_SYSTEMS = {"fuse.ceph-fuse", "gfs2", "ocfs2", "gpfs"}
+# Neither does a mount from such a server, which is another machine on each host.
+LOOPBACK_SERVER = re.compile(r"(localhost[\w.]*|127\.[\d.]+|\[::1\]):")
 LOCAL_FILE_SYSTEMS = {"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "overlay", "tmpfs"}
 
 RBD_DRIVER = "cinder.volume.drivers.rbd.RBDDriver"
@@ -257,7 +259,10 @@ def read_disks(values, place):
     process = place.process or f"{PROC}/self"
     file_system, source, options = read_mount(process, resolve_link(process, os.path.normpath(path)))
     if file_system in NETWORK_FILE_SYSTEMS:
-        store = {"driver": "nfs", "path": source, "servers": source if ":/" in source else ""}
+        # The file systems of one Ceph cluster can have the same source, and differ only in this option.
+        cephfs_names = re.findall(r"\bmds_namespace=[^,]+", options)
+        name = "" if LOOPBACK_SERVER.match(source) else " ".join([source, *cephfs_names])
+        store = {"driver": "nfs", "path": name, "servers": source if ":/" in source else ""}
         # Only the options about locks are printed, because others differ from host to host.
         locks = [each for each in options.split(",") if "lock" in each]
         version = {"nfs": ["vers=3"], "nfs4": ["vers=4"]}.get(file_system)
