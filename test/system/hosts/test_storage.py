@@ -130,6 +130,13 @@ class Storage(unittest.TestCase):
                 self.assertEqual(found["fits"], fits)
                 self.assertRegex(objections(found, has_block=True), "^$" if fits == "ceph" else "^stop .*_block:")
 
+    def test_ceph_files_that_cannot_be_compared_do_not_stop_a_block(self) -> None:
+        volumes = {CINDER_CONF: cinder_conf(RBD), "kolla/cinder-volume/ceph.conf": "mon_host = 10.2.0.1"}
+        found = read_cloud(in_ceph("fsid = a"), s1=volumes)
+        self.assertEqual(found["fits"], "block")
+        self.assertRegex(objections(found, has_block=True), "^warn .*do not prove one Ceph cluster[^\n]*$")
+        self.assertEqual(objections(found), "")
+
     def test_volumes_on_nfs_need_masakaris_wait(self) -> None:
         found = read("", NETAPP + "nfs")
         self.assertRegex(objections(found, recommended="block"), "^stop .*locks")

@@ -66,6 +66,11 @@ def is_same_cluster(one: Facts, other: Facts) -> bool:
     return not set(one["servers"]).isdisjoint(other["servers"])
 
 
+def is_other_cluster(one: Facts, other: Facts) -> bool:
+    """Whether their files name different clusters. An `fsid` alone cannot be compared with monitors alone."""
+    return any(one.get(key) and other.get(key) for key in ("fsid", "servers")) and not is_same_cluster(one, other)
+
+
 def locking_nfs_version(options: str) -> int:
     """Returns the version that these options of a mount ask for, or 0 if none, or if no lock reaches the server."""
     versions = re.findall(NFS_VERSION, options)
@@ -140,10 +145,10 @@ def nova_disks(found: Facts, in_play: list[str], declared: dict[str, str], earli
     }
 
 
-def fitting_configuration(kinds: set[str], has_several_clusters: bool) -> str:
+def fitting_configuration(kinds: set[str], may_have_several_clusters: bool) -> str:
     if "files" in kinds:
         return "nfs"
-    if kinds == {"ceph"} and not has_several_clusters:
+    if kinds == {"ceph"} and not may_have_several_clusters:
         return "ceph"
     return "block" if kinds else ""
 
@@ -196,7 +201,7 @@ def storage(
     )
 
     in_ceph = [store for store in stores if store["kind"] == "ceph" and "unread" not in store]
-    has_several_clusters = not all(is_same_cluster(one, other) for one in in_ceph for other in in_ceph)
+    may_have_several_clusters = not all(is_same_cluster(one, other) for one in in_ceph for other in in_ceph)
     kinds = {store["kind"] for store in stores} - {"unknown"}
     sessions = values_by_host(settings, "nova-compute", "portals") if kinds & {"array", "host"} else {}
     portals = parse_servers(" ".join(sessions.values()))
@@ -204,8 +209,9 @@ def storage(
     return {
         "stores": stores,
         "disks": disks,
-        "has_several_clusters": has_several_clusters,
-        "fits": fitting_configuration(kinds, has_several_clusters),
+        "has_several_clusters": any(is_other_cluster(one, other) for one in in_ceph for other in in_ceph),
+        "may_have_several_clusters": may_have_several_clusters,
+        "fits": fitting_configuration(kinds, may_have_several_clusters),
         "portals": portals,
         "servers": sorted({*portals, *(server for store in stores for server in store["servers"])}),
         "is_cinder_read": any(host in backends for host in expected),

@@ -37,12 +37,20 @@ def configuration_objections(storage: Facts, chosen: Facts) -> Objections:
         beyond_block = f"a second Ceph cluster ({stores_text(storage, 'ceph')})"
     on_files = stores_text(storage, "files")
     has_short_wait = chosen["wait"] != "" and int(chosen["wait"].rstrip("s")) < NFS_WAIT_SECONDS
-    if beyond_block and (chosen["has_block"] or chosen["recommended"] == "ceph"):
+    wants_block = chosen["has_block"] or chosen["recommended"] == "ceph"
+    if beyond_block and wants_block:
         text = (
             f"hostmonitor_block: a host on Ceph's blocklist can still write to {beyond_block}, "
             f"so its evacuation can corrupt those disks. Remove hostmonitor_block, and set {remedy}."
         )
         yield CERTAIN, text
+    elif storage["may_have_several_clusters"] and wants_block:
+        text = (
+            f"hostmonitor_block: the files do not prove one Ceph cluster for {stores_text(storage, 'ceph')}. A blocked "
+            "host could still write to a second cluster, so its evacuation could corrupt those disks. "
+            "Add the fsid to each ceph.conf, and run the playbook again."
+        )
+        yield DOUBT, text
     locks = f"a dead host keeps its locks on {on_files}, so VMs that are evacuated at once cannot start."
     if on_files and chosen["recommended"] == "block":
         yield CERTAIN, f"hostmonitor_recommended: {locks} Set {remedy}."
