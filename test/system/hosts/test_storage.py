@@ -243,6 +243,12 @@ class Storage(unittest.TestCase):
                 self.assertRegex(objections(found, has_block=True), f"^warn The storage of .*{expected}[^\n]*$")
         self.assertRegex(objections(read("", f"{NFS}\nnfs_shares_config = /none")), "unknown on n1: /none cannot")
 
+    def test_a_backend_keeps_its_kind_if_another_option_is_not_understood(self) -> None:
+        for lines in [f"{NFS}\nnas_host = $my_ip", f"{ISCSI}\ntarget_secondary_ip_addresses = $my_ip"]:
+            with self.subTest(lines):
+                found = read(IN_CEPH, lines)
+                self.assertRegex(objections(found, has_block=True), "^stop .*_block: .*\nwarn .*B0 is unknown")
+
     def test_a_running_service_shows_which_files_it_reads(self) -> None:
         named = process("cinder-volume", "--config-file", "ROOT/cinder/cinder.conf", "--config-dir=ROOT/more")
         files = {"cinder/cinder.conf": cinder_conf(RBD), "more/a.conf": f"[B0]\n{FIBRE}", **named}

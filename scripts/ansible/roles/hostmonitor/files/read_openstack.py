@@ -76,6 +76,7 @@ RBD_DRIVER = "cinder.volume.drivers.rbd.RBDDriver"
 DEFAULT_DRIVER = "cinder.volume.drivers.lvm.LVMVolumeDriver"
 # The options of a backend that name where its data flow. `san_ip` is the array's management port.
 SERVER_OPTIONS = ["nas_host", "target_secondary_ip_addresses", "iscsi_secondary_ip_addresses"]
+OPTION_NOT_UNDERSTOOD = "one of its options in cinder.conf is not understood"
 # Nova still accepts these earlier names.
 OLD_NAMES = {("libvirt", "iscsi_use_multipath"): ("libvirt", "volume_use_multipath")}
 
@@ -274,6 +275,23 @@ def read_disks(values, place):
     return {"kind": "files"}
 
 
+def read_servers(option, driver, place):
+    """Returns a backend's servers, and for NFS the options of its mounts. `option` returns one of its options."""
+    found, servers = {}, [option(key) for key in SERVER_OPTIONS]
+    if "nfs" in driver.lower():
+        path = option("nfs_shares_config", "/etc/cinder/nfs_shares")
+        has_one_share = option("nas_host") and option("nas_share_path")
+        shares = re.findall(r"^ *([^#\s]+:/)\S*(.*)", "" if has_one_share else read_named_file(path, place) or "", re.M)
+        if not shares and not option("nas_host") and option("nfs_shares_config"):
+            found["unread"] = f"{path} cannot be read, or names no share"
+        servers += [server for server, _ in shares]
+        # Cinder hands a share's options to Nova. The VMstore driver adds `nolock`.
+        added = ",nolock" if "vmstore" in driver else ""
+        found["mounts"] = [options + added for _, options in shares or [("", option("nas_mount_options"))]]
+        found["own_mount"] = option("nas_mount_options") or option("nfs_mount_options")
+    return {**found, "servers": " ".join(servers)}
+
+
 def read_backend(values, section, place):
     """Returns a backend's driver and servers. Cinder takes no option of a driver from [DEFAULT]."""
     shared = {(section, key): text for (own, key), text in values.items() if own == "backend_defaults"}
@@ -295,19 +313,11 @@ def read_backend(values, section, place):
     # Without `my_ip` in a file, Cinder finds its own address, and we do not know it.
     with contextlib.suppress(ValueError):
         found["target"] = option("target_ip_address") or option("iscsi_ip_address")
-    servers = [option(key) for key in SERVER_OPTIONS]
-    if "nfs" in found["driver"].lower():
-        path = option("nfs_shares_config", "/etc/cinder/nfs_shares")
-        has_one_share = option("nas_host") and option("nas_share_path")
-        shares = re.findall(r"^ *([^#\s]+:/)\S*(.*)", "" if has_one_share else read_named_file(path, place) or "", re.M)
-        if not shares and not option("nas_host") and option("nfs_shares_config"):
-            found["unread"] = f"{path} cannot be read, or names no share"
-        servers += [server for server, _ in shares]
-        # Cinder hands a share's options to Nova. The VMstore driver adds `nolock`.
-        added = ",nolock" if "vmstore" in driver else ""
-        found["mounts"] = [options + added for _, options in shares or [("", option("nas_mount_options"))]]
-        found["own_mount"] = option("nas_mount_options") or option("nfs_mount_options")
-    return {**found, "servers": " ".join(servers)}
+    try:
+        return {**found, **read_servers(option, found["driver"], place)}
+    except ValueError:
+        # The driver alone still shows that a block in Ceph does not protect this backend.
+        return {**found, "unread": OPTION_NOT_UNDERSTOOD}
 
 
 def read_cinder_stores(values, place):
@@ -316,7 +326,7 @@ def read_cinder_stores(values, place):
         try:
             found = read_backend(values, section_name(name), place)
         except ValueError:
-            found = {"unread": "one of its options in cinder.conf is not understood"}
+            found = {"unread": OPTION_NOT_UNDERSTOOD}
         stores.append({"name": f"Cinder's backend {name}", **found})
     return stores
 
