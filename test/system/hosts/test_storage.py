@@ -249,6 +249,11 @@ class Storage(unittest.TestCase):
                 found = read(IN_CEPH, lines)
                 self.assertRegex(objections(found, has_block=True), "^stop .*_block: .*\nwarn .*B0 is unknown")
 
+    def test_only_commas_separate_the_names_of_backends(self) -> None:
+        conf = f"[DEFAULT]\nenabled_backends = Ceph SSD,\n  hdd,\n[Ceph SSD]\n{RBD}\n[hdd]\n{RBD}"
+        found = read_cloud(s1={CINDER_CONF: conf})
+        self.assertEqual([store["kind"] for store in found["stores"]], ["ceph", "ceph"])
+
     def test_a_running_service_shows_which_files_it_reads(self) -> None:
         named = process("cinder-volume", "--config-file", "ROOT/cinder/cinder.conf", "--config-dir=ROOT/more")
         files = {"cinder/cinder.conf": cinder_conf(RBD), "more/a.conf": f"[B0]\n{FIBRE}", **named}

@@ -322,7 +322,8 @@ def read_backend(values, section, place):
 
 def read_cinder_stores(values, place):
     stores = []
-    for name in parse_value(values, "DEFAULT", "enabled_backends", "").replace(",", " ").split():
+    names = parse_value(values, "DEFAULT", "enabled_backends", "").split(",")
+    for name in filter(None, map(str.strip, names)):
         try:
             found = read_backend(values, section_name(name), place)
         except ValueError:
