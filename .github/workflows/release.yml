@@ -1,5 +1,5 @@
 # For a tag such as v0.9.0, or v0.9.0-rc.1 for a release candidate: runs the release's gate. If that passes,
-# it attaches the packages, the Ansible collection and the bill of materials to the release.
+# it attaches the packages, the Ansible collection, the bill of materials and the manual's web site to the release.
 name: release
 
 on:
@@ -67,6 +67,7 @@ jobs:
           go-version: stable
           cache: false
       - run: npm run package -- --arch amd64 --arch arm64 --out "$RUNNER_TEMP/release"
+      - run: npm run site -- --out "$RUNNER_TEMP/release"
       - name: Attach the files to the release
         working-directory: ${{ runner.temp }}/release
         env:

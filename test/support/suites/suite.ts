@@ -18,6 +18,7 @@ export const setups = {
 	prometheus: 'sh test/support/setup/prometheus',
 	receivers: 'sh test/support/setup/receivers',
 	chromium: 'sh test/support/setup/chromium',
+	venv: 'sh test/support/setup/venv',
 	fencing: 'sh test/support/setup/fencing',
 	fping: 'sh test/support/setup/fping',
 	sushy: 'sh test/support/setup/sushy',
@@ -59,7 +60,7 @@ export interface Row {
 	/** Its files are divided between this many processes. Its command must use `loadTests`. */
 	readonly shards?: number;
 	/** Suites with the same value never run at the same time. */
-	readonly exclusive?: 'hosts' | 'openstack';
+	readonly exclusive?: 'hosts' | 'openstack' | 'site';
 }
 
 export interface Suite extends Row {

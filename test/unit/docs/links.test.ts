@@ -117,12 +117,12 @@ function missingPagesOf(layout: Layout, file: string, text: string): string[] {
 }
 
 /**
- * The paths in the generator, in the settings' descriptions and in nfpm.yaml are checked in the pages
+ * The paths in the generators, in the settings' descriptions and in nfpm.yaml are checked in the pages
  * and the layout above.
  */
 const productFiles = files.filter(
 	(file) =>
-		/^(handlers|checks|scripts|consul\.d)\/(?!dev\/docs\/|lib\/settings\/(decisions|site)|package\/nfpm)/.test(
+		/^(handlers|checks|scripts|consul\.d)\/(?!dev\/(docs|site)\/|lib\/settings\/(decisions|site)|package\/nfpm)/.test(
 			file,
 		) && !/\.(md|png)$/.test(file),
 );
