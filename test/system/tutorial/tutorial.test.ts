@@ -181,13 +181,35 @@ step('step 7 moves the VM off the host that has lost its power, and sends a mail
 	assert.deepEqual(logged('notification'), ['notification STOPPED compute-3']);
 });
 
-step('step 8 returns the host to service, and is the last with a block', async () => {
-	assert.match(await runBlock(8), /compute-3 is in service/);
-	const isProtected = async () =>
-		(await run('ssh control-1 hostmonitor status')).includes('3 of 3 hosts are protected');
-	await eventually(isProtected, {
+const readStatus = () => run('ssh control-1 hostmonitor status');
+const untilAllAreProtected = (what: string) =>
+	eventually(async () => (await readStatus()).includes('3 of 3 hosts are protected'), {
 		everyMs: 5000,
-		what: "the end of Masakari's window for duplicates",
+		what,
 	});
+
+step('step 8 returns the host to service', async () => {
+	assert.match(await runBlock(8), /compute-3 is in service/);
+	await untilAllAreProtected("the end of Masakari's window for duplicates");
+});
+
+step('step 9 exempts compute-3 during its maintenance', async () => {
+	assert.match(await runBlock(9), /In maintenance until \S+: compute-3\./);
+	assert.match(await readStatus(), /2 of 3 hosts are protected/);
+	assert.match(await runBlock(9), /No longer in maintenance: compute-3\./);
+	await untilAllAreProtected('the end of the maintenance');
+});
+
+step('step 9 exempts all hosts during a pause', async () => {
+	assert.match(await runBlock(9), /Paused: no host is evacuated\./);
+	assert.match(await readStatus(), /0 of 3 hosts are protected/);
+	assert.match(await runBlock(9), /Ended the pause switches\./);
+	await untilAllAreProtected('the end of the pause');
+});
+
+step('step 9 stops hostmonitor in an emergency, and is the last with a block', async () => {
+	assert.match(await runBlock(9), /Paused: no host is evacuated\..*0 of 3 hosts are protected/s);
+	assert.match(await runBlock(9), /Ended the pause emergency\./);
+	await untilAllAreProtected('the end of the emergency stop');
 	assert.deepEqual(remainingBlocks, []);
 });
