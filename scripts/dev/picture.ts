@@ -58,10 +58,10 @@ async function pictureDemo(page: Page): Promise<void> {
 		fromRoot('scripts/dev/demo.ts'),
 	]);
 	const paragraphs = stdout.split('\n\n').filter((text) => /^(1\. |What happened)/.test(text));
-	const readme = fromRoot('README.md');
-	const text = await readFile(readme, 'utf8');
+	const guide = fromRoot('docs/demo.md');
+	const text = await readFile(guide, 'utf8');
 	await writeFile(
-		readme,
+		guide,
 		text.replace(/^1\. A host crashes[^`]*/m, `${paragraphs.join('\n…\n')}\n`),
 	);
 	await page.goto(pathToFileURL(statusPageFile).href);

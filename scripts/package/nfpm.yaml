@@ -24,6 +24,7 @@ contents:
   - { dst: /usr/share/doc/hostmonitor/consul.d/monitoring, type: dir }
   - { dst: /usr/share/doc/hostmonitor/docs, type: dir }
   - { dst: /usr/share/doc/hostmonitor/docs/reference, type: dir }
+  - { dst: /usr/share/doc/hostmonitor/handlers, type: dir }
 
   - { src: dist/package.json, dst: /usr/lib/hostmonitor/, file_info: &text { mode: 0644 } }
   - {
@@ -52,6 +53,12 @@ contents:
   - { src: consul.d/hostmonitor.yaml, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
   - src: consul.d/management/hostmonitor.json
     dst: /usr/share/doc/hostmonitor/consul.d/management/
+    file_info: *text
+  - src: handlers/aggregate-hosts.ts
+    dst: /usr/share/doc/hostmonitor/handlers/
+    file_info: *text
+  - src: handlers/snapshot-network.ts
+    dst: /usr/share/doc/hostmonitor/handlers/
     file_info: *text
   - { src: CHANGELOG.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }
   # Messages and alert rules name this path of the runbook, which every release has.
