@@ -170,7 +170,7 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	/** `silent`: neither the host nor its BMC answers. */
 	'not-reported-yet': Omit<HeldHostFacts, 'dead'> & { progress: IncidentProgress; silent?: true };
 	/** The host is up on no network, and Consul cannot confirm that it is down. */
-	'host-lost': AboutHost<{ ill: Vector; gone: boolean; heartbeats?: true }>;
+	'host-lost': AboutHost<{ ill: Vector; gone: boolean; heartbeats?: true; left?: true }>;
 	'address-taken': AboutHost<{ network: string; address: string; gone: boolean }>;
 	/** `not_up`: the host is not up on that network now, so this is no forecast. */
 	'address-changed': AboutHost<AddressChange & { not_up?: true }>;
@@ -260,7 +260,12 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it
 	 * would count as failed, and that has lasted too long.
 	 */
-	'agent-dead': AboutHost<{ networks: readonly string[]; late: boolean }>;
+	'agent-dead': AboutHost<{
+		networks: readonly string[];
+		late: boolean;
+		/** Its agents have left all networks, and Nova has it down. */
+		shut_down?: true;
+	}>;
 	/** Its kernel refuses the probes on `networks`, and neither an agent nor nova-compute runs. */
 	'only-kernel-runs': AboutHost<{ networks: readonly string[] }>;
 	'host-unseen': AboutHost<{ networks: readonly string[] }>;

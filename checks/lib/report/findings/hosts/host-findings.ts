@@ -23,6 +23,7 @@ import { isBlockable } from '#core/decide/recovery/block-address.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '#core/model/health.ts';
 import type { ShownHold } from '#core/model/hold.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
+import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import {
 	type HostFacts,
@@ -181,10 +182,12 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 			hasAgentElsewhere && upDespiteConsul.every((n) => world.probes[n]?.get(host) === 'refused');
 		const waitMs = isAgentStopped ? agentRejoinMs : 2 * settings.confirmMs;
 		const isLate = wouldHaveFailed && !hasLeft && !maintenance && ageSeconds * 1000 >= waitMs;
+		const list = vmListOf(host, world.stored);
 		return finding('agent-dead', isLate ? levels.critical : levels.warning, {
 			name,
 			networks: upDespiteConsul,
 			late: isLate,
+			...(hasLeft && list && list.back_at === undefined && { shut_down: true as const }),
 		});
 	}
 	if (verdict === 'none') {
@@ -219,5 +222,6 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 		ill: affectedNetworks,
 		gone: isForgettable(host, world),
 		...(heartbeatHold(facts, world) && { heartbeats: true as const }),
+		...(Object.values(snapshots).some(({ left }) => left[host]) && { left: true as const }),
 	});
 }

@@ -8,6 +8,7 @@ import { runsUnseenByConsul } from '#core/decide/gates/nova.ts';
 import { gracePeriodMs } from '#core/decide/host/outage.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { areBeingStarted } from '#core/decide/vms/auto-start.ts';
+import { hasLeftAllNetworks } from '#core/decide/vms/lifecycle.ts';
 import { mayHaveDownVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import { unconfirmedSinceMs, type VmList } from '#core/model/vm-list.ts';
@@ -59,7 +60,8 @@ export function isHeldBack(facts: HostFacts, list: VmList, plan: Plan): boolean 
 	if (areBeingStarted(facts, list, world) && !isOverdue(facts, world, headStartMs + startMs))
 		return true;
 	if (list.vms?.some(({ state }) => state === 'stopped')) return false;
-	if (facts.verdict !== 'none' || facts.incident)
+	const hangsInShutdown = hasLeftAllNetworks(facts) && list.back_at === undefined;
+	if (facts.verdict !== 'none' || facts.incident || hangsInShutdown)
 		return (
 			isUpInNova(facts, world) ||
 			isOnlyPostponed(facts, list, plan) ||
