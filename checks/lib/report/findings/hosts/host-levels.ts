@@ -33,11 +33,8 @@ import { isRetired } from '../../../outage/empty-hosts.ts';
 import { isOverdue } from '../vms/deadline.ts';
 import { postponementOf } from '../vms/postponed-recovery.ts';
 
-/**
- * A host without VMs that left Consul and has not returned is a warning, and then critical, after
- * these times.
- */
-const leftEmptySeconds = [1800, 7200] as const;
+/** A host without VMs that left Consul and has not returned gets a warning after this time. */
+const leftEmptySeconds = 1800;
 
 /** A whole rack is reported within this time of its fencing. */
 export const stormRecoveryMs = 120_000;
@@ -101,11 +98,10 @@ export function failedHostLevel(
 		const wasForcedOut = left.some((network) => hasCatalogOutageOn(network, hostState));
 		// A host whose VMs were overdue already still gets the time for a reboot.
 		const hasOverdueVms = ageSeconds >= timers.stormCooldown && isOverdue(facts, world);
-		const [warnSeconds, criticalSeconds] = leftEmptySeconds;
 		// The VMs of a host that still sends heartbeats run, and only lack protection.
 		const hasDownVms = hasOverdueVms && !runsUnseenByConsul(facts, world);
-		if (wasForcedOut || hasDownVms || ageSeconds >= criticalSeconds) return levels.critical;
-		return hasOverdueVms || ageSeconds >= warnSeconds ? levels.warning : 0;
+		if (wasForcedOut || hasDownVms) return levels.critical;
+		return hasOverdueVms || ageSeconds >= leftEmptySeconds ? levels.warning : 0;
 	}
 	// If the wait takes too long, the deadline for the host's VMs raises the alarm.
 	if (needsOnlyPatience(holds, vector)) return levels.warning;
