@@ -68,12 +68,17 @@ function firstAffected(world: World, errorOf: (name: string, view: View) => stri
 function ofControllers(world: World): Impairment[] {
 	const { stored, settings } = world;
 	const silent = controllersWithoutView(world);
+	const [hub, { servers = [] } = {}] = [world.reads[settings.hub], world.snapshots[settings.hub]];
+	const isAnyDown =
+		hub?.ok && servers.some((name) => stored.views[name] && !hub.liveVoters.has(name));
 	const cannotNotify = firstAffected(
 		world,
 		(name) => stored.notifyFaults[name]?.value.faults[0] ?? null,
 	);
 	return [
 		...silentControllerFindings(world).map((found) => impairmentOf(found, found.why.controller)),
+		// A new leader renews the view of a controller that is down.
+		...(isAnyDown ? [undecided('controller-silent')] : []),
 		...fullDiskFindings(world).map((found) => impairmentOf(found, found.why.controller ?? '')),
 		...(silent.some((name) => stored.annotations['full-disk'][name])
 			? [undecided('disk-full')]
