@@ -15,7 +15,8 @@ function strayGuestsWording({
 	name,
 	overlaps: strays,
 }: HostFindingFacts['evacuated-twice']): Wording {
-	const hosts = nameListText([...new Set(strays.flatMap((one) => one.hosts))]);
+	const places = [...new Set(strays.flatMap((one) => one.hosts))];
+	const hosts = nameListText(places);
 	const [only] = strays.length === 1 ? strays : [];
 	const fix = fixes.acknowledge({ name });
 	const id = only ? shellQuote(only.id) : 'ID';
@@ -60,6 +61,10 @@ function strayGuestsWording({
 			strays.map((vm) => `${vm.name} (${vm.id}) went to ${vm.hosts.join(' and ')}`),
 		),
 		...wording,
+		...(places.length === 1 &&
+			strays.length > 1 && {
+				outlook: `${wording.outlook} Further VMs may fail on ${hosts}, until you disable it in Nova.`,
+			}),
 	};
 }
 

@@ -70,10 +70,11 @@ export function withAlarmsTiedToOutages(queue: EventQueue): EventQueue {
  * running hosts does not say that one of them is unreachable.
  */
 function wasAlreadyAnnounced(
-	{ kind, level, code, group }: GroupEvent,
+	{ kind, level, code, group, is_provisional }: GroupEvent,
 	trigger: EventTrigger,
 ): boolean {
 	if (kind !== trigger.kind || (code === 'left-alone' && trigger.code !== code)) return false;
+	if (is_provisional && trigger.keepsPromise) return false;
 	// An event without a code replaces all those of its kind for which the queue had no space.
 	if (kind !== 'host-waits')
 		return level === trigger.level && (code === null || code === trigger.code);
