@@ -1,5 +1,5 @@
 /**
- * Says what a new pause or maintenance means for the hosts that have already failed. It uses only KV,
+ * Says what a pause or a maintenance, or its end, means for the hosts that have already failed. It uses only KV,
  * because `pause` must work while nothing else does.
  */
 
@@ -7,7 +7,7 @@ import { groupNamesText } from '#checks/messages/groups.ts';
 import { isHeldBy, isLastKnownFailed } from '#core/decide/host/state.ts';
 import { mayBeBlocked } from '#core/decide/recovery/block.ts';
 import { isEvacuationOver, wasPowerOffSent } from '#core/model/incident.ts';
-import { downVmsOn, vmListOf } from '#core/model/stored-vm-lists.ts';
+import { downVmsOn, vmListOf, vmLists } from '#core/model/stored-vm-lists.ts';
 import { awaitsListing, downVmsOf } from '#core/model/vm-list.ts';
 import { hostsInKv, type Stored } from '#core/model/world.ts';
 
@@ -38,13 +38,30 @@ function outageOf(host: string, stored: Stored) {
 	};
 }
 
+/** A host that is back may have nothing in KV but the list of its VMs. */
+const allHostsIn = (stored: Stored): string[] =>
+	[...new Set([...hostsInKv(stored), ...vmLists(stored).map(([host]) => host)])].sort();
+
+type Row = readonly [kind: Exclude<keyof ReturnType<typeof outageOf>, 'name'>, label: string];
+
+function linesOf(
+	rows: readonly Row[],
+	stored: Stored,
+	hosts: readonly string[] = allHostsIn(stored),
+) {
+	const outages = hosts.map((host) => outageOf(host, stored));
+	return rows.flatMap(([kind, label]) => {
+		const names = outages.filter((outage) => outage[kind]).map(({ name }) => name);
+		return names.length > 0 ? `${label}: ${groupNamesText(names)}.` : [];
+	});
+}
+
 /** Returns a line for each kind of outage among these hosts, by default among all. */
 export function outageLines(
 	override: 'pause' | 'maintenance',
 	stored: Stored,
-	hosts: readonly string[] = [...hostsInKv(stored)].sort(),
-): string[] {
-	const outages = hosts.map((host) => outageOf(host, stored));
+	hosts?: readonly string[],
+) {
 	const rows = [
 		['isPoweredOff', 'Already powered off'],
 		['isBlocked', 'Already blocked in Ceph'],
@@ -63,8 +80,15 @@ export function outageLines(
 			`VMs of these hosts are down, and stay down during the ${override} unless you bring them back`,
 		],
 	] as const;
-	return rows.flatMap(([kind, label]) => {
-		const names = outages.filter((outage) => outage[kind]).map(({ name }) => name);
-		return names.length > 0 ? `${label}: ${groupNamesText(names)}.` : [];
-	});
+	return linesOf(rows, stored, hosts);
+}
+
+/** Names the hosts and VMs that are still down when a pause or a maintenance ends. */
+export function remainingOutageLines(stored: Stored, hosts?: readonly string[]): string[] {
+	const rows = [
+		['isWaitingWithVms', 'Still down, and so are their VMs'],
+		['isWaitingEmpty', 'Still down, with no VM to recover'],
+		['hasLeftVms', 'VMs of these hosts are down, and `hostmonitor vms` says what brings them back'],
+	] as const;
+	return linesOf(rows, stored, hosts);
 }
