@@ -46,6 +46,7 @@ function hasCause({ history, events, nova }: World, host: string): boolean {
 		// Until nova-compute has cleaned up, nothing shows that a running host has no old copies.
 		(history('running', host).isTrue && nova.awaitsCleanUp(host)) ||
 		mayBeCutOff ||
+		(history('blocked', host).isTrue && nova.isSchedulable(host)) ||
 		events.some(({ code, hosts }) => hosts.includes(host) && codesOfPastHarm.includes(code))
 	);
 }
