@@ -20,6 +20,8 @@ export interface ObservedHosts {
 	/** A network that could not be read is back, but not for long enough. */
 	readonly hasRecentGap: boolean;
 	readonly hasFencing: boolean;
+	/** `return_to_service: auto` is at work. */
+	readonly returnsHosts: boolean;
 }
 
 export interface EventObservation {
