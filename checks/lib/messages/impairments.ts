@@ -18,11 +18,13 @@ export const foundByText = (controllers: readonly string[]): string =>
 export const unfenceableWording = (
 	first: Finding,
 	others: readonly Finding[],
-	isAll: boolean,
+	{ isAll, canBlock }: { readonly isAll: boolean; readonly canBlock: boolean },
 ): Wording => ({
-	summary: `No controller can fence ${isAll ? 'any host' : others.length > 0 ? countText(others.length + 1, 'host') : first.host}`,
+	summary: `No controller can ${canBlock ? 'power off' : 'fence'} ${isAll ? 'any host' : others.length > 0 ? countText(others.length + 1, 'host') : first.host}`,
 	evidence: sentences(`Host: ${first.host}`, first.evidence, alsoFoundText(others)),
-	outlook: `This stops no VM. ${isAll ? noneActs : 'Such a host would not be evacuated if it failed.'}`,
+	outlook: canBlock
+		? 'This stops no VM. Such a host would be blocked in Ceph if it failed, and its old VMs could keep running.'
+		: `This stops no VM. ${isAll ? noneActs : 'Such a host would not be evacuated if it failed.'}`,
 	next:
 		others.length > 0 ? "check the BMCs' network, and their entries in fencing.yaml." : first.next,
 });

@@ -23,6 +23,7 @@ import {
 } from '../../model/finding-traits.ts';
 import { finding } from '../../report/findings/findings.ts';
 import { isDownForMostHosts } from '../../report/findings/hosts/cut-off-hosts.ts';
+import { bmcFaultFinding } from '../../report/findings/protection/fencing-findings.ts';
 import { fullDiskFindings } from '../../report/findings/protection/limit-findings.ts';
 import { silentControllerFindings } from '../../report/findings/protection/silent-controllers.ts';
 import {
@@ -30,7 +31,7 @@ import {
 	publishedCodes,
 	publishedLifetimeMs,
 } from '../../report/findings/published-findings.ts';
-import { unfenceableFinding } from '../../report/status/protection.ts';
+import { bmcFault, unfenceableFinding } from '../../report/status/protection.ts';
 
 /** An `undecided` one sends neither an event nor an all-clear: another failure explains or hides it. */
 export type Impairment =
@@ -136,7 +137,11 @@ function ofChecks({ world, hosts }: Plan): Impairment[] {
 }
 
 /** Merges the findings of each code. A host that has failed, or is just back, has its own events. */
-function merged(findings: readonly Finding[], { view, world }: Plan): Impairment[] {
+function merged(
+	findings: readonly Finding[],
+	{ view, world }: Plan,
+	{ canBlock = false } = {},
+): Impairment[] {
 	const { settings, snapshots } = world;
 	return alertCodes.flatMap((code): Impairment | [] => {
 		const all = findings.filter(
@@ -153,22 +158,37 @@ function merged(findings: readonly Finding[], { view, world }: Plan): Impairment
 		const isAll = Object.keys({ ...up, ...down }).every(
 			(host) => affected.has(host) || !needsProtection(host, world),
 		);
-		const level = levelOf(isAll && settings.mode === 'act', world);
-		const found = { ...reworded(first, unfenceableWording(first, others, isAll)), level };
+		const level = levelOf(isAll && !canBlock && settings.mode === 'act', world);
+		const found = {
+			...reworded(first, unfenceableWording(first, others, { isAll, canBlock })),
+			level,
+		};
 		// One BMC may miss a reading by chance, but not all of them.
-		return { ...impairmentOf(found), ...(isAll && { graceMs: apiRestartSeconds * 1000 }) };
+		return {
+			...impairmentOf(found, ...(canBlock ? ['block'] : [])),
+			...(isAll && { graceMs: apiRestartSeconds * 1000 }),
+		};
 	});
 }
 
-/** Reports the monitored hosts that no controller can fence. */
-function unfenceableFindings({ world }: Plan): Finding[] {
+/** Reports the monitored hosts that no controller can power off. */
+function ofBmcs(plan: Plan): Impairment[] {
+	const { world } = plan;
 	const { stored, snapshots } = world;
 	const faulty = new Set(
 		Object.values(stored.bmcs).flatMap(({ value }) => Object.keys(value.faults)),
 	);
-	return [...faulty]
-		.filter((host) => Object.values(snapshots).some((one) => addressIn(one, host) !== undefined))
-		.flatMap((host) => unfenceableFinding(host, host, world) ?? []);
+	const hosts = [...faulty].filter((host) =>
+		Object.values(snapshots).some((one) => addressIn(one, host) !== undefined),
+	);
+	const unfenceable = hosts.flatMap((host) => unfenceableFinding(host, host, world) ?? []);
+	if (unfenceable.length > 0) return merged(unfenceable, plan);
+	// A block in Ceph would do for these, but would leave their old VMs running.
+	const blockable = hosts.flatMap((host) => {
+		const fault = bmcFault(host, world);
+		return fault ? bmcFaultFinding(host, fault, levels.warning) : [];
+	});
+	return merged(blockable, plan, { canBlock: true });
 }
 
 /** `findings` are those of this cycle. */
@@ -184,10 +204,5 @@ export function decideImpairments(findings: readonly Finding[], plan: Plan): Imp
 			...ofCycle,
 			...alertCodes.map(undecided),
 		];
-	return [
-		...ofControllers(world),
-		...ofCycle,
-		...merged(unfenceableFindings(plan), plan),
-		...ofChecks(plan),
-	];
+	return [...ofControllers(world), ...ofCycle, ...ofBmcs(plan), ...ofChecks(plan)];
 }

@@ -1,0 +1,146 @@
+/** What stays wrong is told once, each new step gets one mail, and a command says what it knows. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { acknowledge } from '#cli/operate/acknowledge.ts';
+import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
+import { evacuate } from '#cli/simulator/evacuation.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { startCloud } from './operated-cloud.ts';
+
+/** The agents of n01 leave, and its kernel goes on answering. */
+async function afterAgentsLeft() {
+	const story = await startCloud();
+	const { networks, time } = story.cloud;
+	await story.wait(100);
+	for (const network of networks.names) networks.leaveNetwork('n01', time.seconds, network);
+	networks.setProbeResult('n01', time.seconds + 1, 'refused');
+	await story.wait(5);
+	return story;
+}
+
+test('a shutdown that hangs with its links up pages once, within ten minutes', async () => {
+	const { cloud, wait, pages } = await afterAgentsLeft();
+	cloud.nova.onKernelStop('n01');
+	await wait(595);
+	assert.match(pages()[0]?.text ?? '', /2 VMs may be down.* check its console/);
+	await wait(1800);
+	assert.equal(pages().length, 1);
+});
+
+test('a host whose agents were stopped, and which Nova has up, pages nobody', async () => {
+	const { wait, pages } = await afterAgentsLeft();
+	await wait(1800);
+	assert.deepEqual(pages(), []);
+});
+
+test('a host that stays off without running VMs gets one warning, and a page once an owner starts a VM', async () => {
+	const { cloud, own, wait, events, pages } = await startCloud();
+	for (const vm of own) requestOnVm(cloud.nova, vm, 'stop', 'owner');
+	await wait(60);
+	cloud.machine('n01').shutDown('off');
+	await wait(2700);
+	assert.deepEqual(
+		events.map(({ level, code }) => `${level} ${code}`),
+		['warning held-by-leaving'],
+	);
+	requestOnVm(cloud.nova, own[0] ?? assert.fail(), 'start', 'owner');
+	await wait(300);
+	assert.match(pages()[0]?.text ?? '', /^n01 .* 1 VM/);
+});
+
+/** These hosts lose their power, and no other has room. Returns once the first alert has come. */
+async function withoutRoom(hosts: readonly string[]) {
+	const otherSettings = { evacuate_vms: 'auto', vm_disks: 'shared' };
+	const story = await startCloud({ hostCount: 9, otherSettings });
+	const { cloud, until, wait, pages } = story;
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	await wait(100);
+	for (const host of hosts) cloud.machine(host).enter('off');
+	await until(() => pages().some(({ code }) => code === 'recovery-failed'));
+	return story;
+}
+
+test('one host of a group gets the promised alert once evacuate_vms has to stop for it', async () => {
+	const { cloud, wait, pages } = await withoutRoom(['n01', 'n02', 'n03']);
+	await wait(900);
+	const before = pages().length;
+	cloud.power.slowBmcSeconds.set('n02', Infinity);
+	await wait(2400);
+	const added = pages().slice(before);
+	assert.deepEqual(
+		added.map(({ host }) => host),
+		['n02'],
+	);
+	assert.match(added[0]?.text ?? '', /without you/);
+});
+
+test('acknowledge says that it stops evacuate_vms', async () => {
+	const { run } = await withoutRoom(['n01']);
+	assert.match((await run(acknowledge, 'n01')).text, /evacuate_vms then stops trying/);
+});
+
+test('evacuations that overlap page at once, and at most once more', async () => {
+	const { cloud, own, until, wait, pages } = await startCloud({ vmCount: 3, hostCount: 8 });
+	cloud.nova.moveSeconds = 40;
+	cloud.machine('n01').fail('off', 20);
+	await until(() => cloud.nova.evacuations.length === 3);
+	for (const vm of own) {
+		await wait(10);
+		evacuate(cloud.nova, vm, 'admin');
+	}
+	await wait(900);
+	const count = pages().filter(({ code }) => code === 'evacuated-twice').length;
+	assert.ok(count === 1 || count === 2, `${count}`);
+});
+
+test('a host that was powered off again gets a mail once its evacuation is over', async () => {
+	const { cloud, until, wait, pages } = await startCloud({ vmCount: 9 });
+	cloud.nova.moveSeconds = 40;
+	cloud.machine('n01').fail('off', 20);
+	await until(() => cloud.nova.evacuations.length > 0);
+	cloud.machine('n01').enter('running');
+	await wait(1500);
+	assert.equal(pages().length, 2);
+	assert.match(pages()[1]?.text ?? '', /Its evacuation is over. Next: check its VMs' disks/);
+});
+
+test('the controllers get no all-clear while one of them is down', async () => {
+	const { cloud, wait, events } = await startCloud();
+	await wait(60);
+	cloud.machine('c1').enter('off');
+	await wait(300);
+	cloud.machine('c2').enter('off');
+	await wait(130);
+	cloud.machine('c1').enter('running');
+	await wait(400);
+	const isAllClear = ({ kind, code }: (typeof events)[number]) =>
+		kind === 'controller-back' && code === 'controller-silent';
+	assert.ok(!events.some(isAllClear));
+	cloud.machine('c2').enter('running');
+	await wait(400);
+	assert.ok(events.some(isAllClear));
+});
+
+test('a BMC that stops answering gets one warning, although a block in Ceph would do', async () => {
+	const { cloud, wait, events } = await startCloud({ features: ['block'] });
+	await wait(60);
+	cloud.power.slowBmcSeconds.set('n01', Infinity);
+	await wait(1800);
+	assert.deepEqual(
+		events.map(({ level, code }) => `${level} ${code}`),
+		['warning bmc-unreadable'],
+	);
+	assert.match(events[0]?.text ?? '', /No controller can power off n01.* blocked in Ceph/);
+});
+
+test('resume and maintenance --clear name what stays down', async () => {
+	const { cloud, run, wait } = await startCloud();
+	await run(pause, '--reason kernel');
+	await run(maintenance, 'n02 --reason repair');
+	cloud.machine('n01').shutDown('booting');
+	cloud.machine('n02').shutDown('off');
+	await wait(500);
+	assert.match((await run(resume)).text, /VMs of these hosts are down.*: n01\./);
+	assert.match((await run(maintenance, '--clear n02')).text, /Still down.*: n02\./);
+});
