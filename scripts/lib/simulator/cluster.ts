@@ -111,6 +111,16 @@ export class Cluster {
 		}
 		if (this.leader === null)
 			time.after(this.#cloud.randomOf(this.#network).between(3, 11), () => this.#elect());
+		if (!this.#hosts.includes(controller))
+			time.after(links.isCut(controller) ? 10 : 1, () => this.#gossipAboutServer(controller));
+	}
+
+	/** Tells the other servers whether a server that is no compute host is alive. */
+	#gossipAboutServer(name: string): void {
+		const status = this.links.isCut(name) ? failed : alive;
+		for (const agent of this.agents)
+			if (agent.controller !== name) agent.setMemberStatus([name], status);
+		this.#cloud.changeCount++;
 	}
 
 	/** A restarted server joins the members that are alive. Gossip tells it nothing of the dead. */
