@@ -116,7 +116,7 @@ test('the controllers get no all-clear while one of them is down', async () => {
 	await wait(400);
 	const isAllClear = ({ kind, code }: (typeof events)[number]) =>
 		kind === 'controller-back' && code === 'controller-silent';
-	assert.ok(!events.some(isAllClear));
+	assert.deepEqual(events.filter(isAllClear), []);
 	cloud.machine('c2').enter('running');
 	await wait(400);
 	assert.ok(events.some(isAllClear));

@@ -69,9 +69,8 @@ function firstAffected(world: World, errorOf: (name: string, view: View) => stri
 function ofControllers(world: World): Impairment[] {
 	const { stored, settings } = world;
 	const silent = controllersWithoutView(world);
-	const [hub, { servers = [] } = {}] = [world.reads[settings.hub], world.snapshots[settings.hub]];
-	const isAnyDown =
-		hub?.ok && servers.some((name) => stored.views[name] && !hub.liveVoters.has(name));
+	const hub = world.reads[settings.hub];
+	const areAllServersUp = hub?.ok && hub.liveVoters.size === hub.voterCount;
 	const cannotNotify = firstAffected(
 		world,
 		(name) => stored.notifyFaults[name]?.value.faults[0] ?? null,
@@ -79,7 +78,7 @@ function ofControllers(world: World): Impairment[] {
 	return [
 		...silentControllerFindings(world).map((found) => impairmentOf(found, found.why.controller)),
 		// A new leader renews the view of a controller that is down.
-		...(isAnyDown ? [undecided('controller-silent')] : []),
+		...(areAllServersUp ? [] : [undecided('controller-silent')]),
 		...fullDiskFindings(world).map((found) => impairmentOf(found, found.why.controller ?? '')),
 		...(silent.some((name) => stored.annotations['full-disk'][name])
 			? [undecided('disk-full')]
