@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync } from 'node:fs';
 import { describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fromRoot } from '#cli/repository.ts';
 import { untilSerfHealth } from '#test/support/consul/api.ts';
 import { runOnBroker } from '#test/support/openstack/backends.ts';
@@ -138,28 +139,37 @@ describe('after the death of a host', { concurrency: true }, () => {
 
 		await onBroker(lab, printedPurge(text));
 		await lab.request('db', 'resetState');
+		assert.ok((await lab.run('restart-vms', ['--yes'])).ok);
 		await untilGuests(lab, 's1');
 	});
 
 	test('old gossip that revives a host during its evacuation, or while it waits for room, causes no alert', async () => {
 		const lab = await openHostWithVms('n5');
 		const { cloud, controller } = lab.real;
-		const untilHealth = (status: string) =>
-			untilSerfHealth(controller.agent('storage').http, (nodes) => nodes.get('n5') === status);
+		const untilHealth = (status: string, host = 'n5') =>
+			untilSerfHealth(controller.agent('storage').http, (nodes) => nodes.get(host) === status);
+		/** Until then the others gossip to a dead member, and remember it. Nothing shows when that ends. */
+		const untilForgottenByGossip = async (host: string) => {
+			await untilHealth('critical', host);
+			await sleep(50_000);
+		};
 		const reviveBy = async (frozen: string) => {
 			const revived = untilHealth('passing');
+			// It would exchange its view with a random member as it thaws, but most of them are dead in this suite.
+			const { http } = cloud.host(frozen).agent('storage');
+			const join = `${http}/v1/agent/join/${controller.agent('storage').address}`;
+			const joined = fetch(join, { method: 'PUT', signal: AbortSignal.timeout(30_000) });
+			// The request must be waiting, because the agent suspects the dead host within a second.
+			await sleep(500);
 			cloud.host(frozen).resume();
-			// It would exchange its view with a random member now, but most of them are dead in this suite.
-			await cloud
-				.host(frozen)
-				.agent('storage')
-				.runConsul('join', controller.agent('storage').address);
+			assert.ok((await joined).ok);
 			await revived;
 			await untilHealth('critical');
 		};
 		for (const frozen of ['s3', 's4']) cloud.host(frozen).pause();
+		await Promise.all(['s3', 's4'].map(untilForgottenByGossip));
 		await lab.crash();
-		await untilStatus(lab, 'error');
+		await untilForgottenByGossip('n5');
 		await reviveBy('s3');
 		await untilStatus(lab, 'failed');
 		await reviveBy('s4');
