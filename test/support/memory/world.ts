@@ -132,7 +132,7 @@ export function readingOf(
 		maintenance: new Set(maintenance),
 		servers: new Set(servers),
 		voterCount: servers.length,
-		liveVoters: new Map(),
+		liveVoters: new Map(servers.map((name) => [name, name])),
 		liveAddresses: new Set(aliveHosts),
 		nameCollisions: [],
 	};

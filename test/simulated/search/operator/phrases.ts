@@ -114,7 +114,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 			}),
 	],
 	[
-		/once the hosts are repaired|once it is repaired and up|repair n\d\d/,
+		/once the hosts are repaired|once it is repaired(?: and up)?|repair n\d\d/,
 		(task) => repairHosts(task),
 	],
 	[/reboot (it|n\d\d)/, ({ world, hosts }) => hosts.map((host) => world.shutDown(host, 'booting'))],
