@@ -8,8 +8,8 @@ import type { PowerReading } from '../model/power.ts';
 import { timersMs } from '../model/timers.ts';
 
 /** Only the BMC shows that a host has switched itself off, so a fallback must not shorten its time. */
-export const readQuickly = (host: string, { fence }: Context) =>
-	fence.readPower(host, timersMs.bmcResponse, { fallbackMs: timersMs.bmcResponse / 2 });
+export const readQuickly = (host: string, { fence }: Context, limitMs = timersMs.bmcResponse) =>
+	fence.readPower(host, limitMs, { fallbackMs: timersMs.bmcResponse / 2 });
 
 /** With `until: 0`, the lock is tried once, without waiting. */
 export const takeSeriesLock = (host: string, until: UptimeSeconds, context: Context) =>
@@ -18,6 +18,8 @@ export const takeSeriesLock = (host: string, until: UptimeSeconds, context: Cont
 /** Reads a BMC once. Returns null if another process is reading it, because no time is left after a wait. */
 export async function readUnlessBusy(host: string, context: Context): Promise<PowerReading | null> {
 	const release = await takeSeriesLock(host, 0, context);
-	const reading = release && (await readQuickly(host, context).finally(release));
+	// The check `fencing` may be at the device, and what is left after its login must suffice for ours.
+	const limitMs = 2 * timersMs.bmcResponse;
+	const reading = release && (await readQuickly(host, context, limitMs).finally(release));
 	return reading?.kind === 'error' && reading.isDeviceBusy ? null : reading;
 }

@@ -49,7 +49,7 @@ test('acknowledge refuses a held host at once, and names recover', async () => {
 	await wait(120);
 	assert.match(
 		(await run(acknowledge, 'n01')).text,
-		/^n01 has no open incident.*hostmonitor recover n01/,
+		/^The alert about n01 cannot be acknowledged.*hostmonitor recover n01/,
 	);
 });
 

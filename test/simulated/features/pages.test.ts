@@ -38,10 +38,10 @@ const rows: readonly (readonly [
 		/^info host-recovered .* ran again/m,
 	],
 	[
-		'a host that boots while a VM moves pages',
+		'a host that boots while a VM moves pages, and once more when its disks can be checked',
 		{ features: ['fast-boot', 'slow-evacuations'] },
 		{ do: 'power-loss', on, until: ['report n01', 140] },
-		['vms-run-twice'],
+		['vms-run-twice', 'vms-run-twice'],
 		/twice/,
 	],
 	[

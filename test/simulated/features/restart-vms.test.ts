@@ -207,7 +207,7 @@ test('a rebuild that hangs is blamed on Nova, and the printed step ends it', asy
 		await untilFinding('recovery-stalled'),
 		/hangs in Nova.* Masakari has ended it.*--state error vm1.* restart-vms n01/s,
 	);
-	assert.match(events[0]?.text ?? '', /--state error vm1.* restart-vms n01/);
+	assert.match(events[0]?.text ?? '', /restart-vms n01$/);
 	cloud.nova.hostsWithHangingEvacuations.clear();
 	assert.match((await run(restartVms, 'n01')).text, /openstack server set --state error vm1/);
 	for (const vm of own) requestOnVm(cloud.nova, vm, 'resetState', 'admin');

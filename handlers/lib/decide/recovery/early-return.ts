@@ -27,7 +27,7 @@ import type { PowerOffResult, PowerReading } from '../../model/power.ts';
 import { singleStoragePath } from '../../model/storage-paths.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
-import { hasRecentHeartbeat, keepsSendingHeartbeats } from '../host/heartbeats.ts';
+import { keepsSendingHeartbeats } from '../host/heartbeats.ts';
 import { isUpInCatalog } from '../host/signs-of-life.ts';
 import { returnedAt } from '../host/state.ts';
 import { unreturnedIncident } from './return-to-service.ts';
@@ -59,7 +59,7 @@ export function isRunningAgain(host: string, incident: Incident, world: World): 
  */
 export function mayBeOldGossip({ host, incident, verdict, vector, last }: HostFacts, world: World) {
 	const { settings, uptime } = world;
-	if (!incident || proofSourceOf(incident) !== 'bmc' || hasRecentHeartbeat(host, world))
+	if (!incident || proofSourceOf(incident) !== 'bmc' || keepsSendingHeartbeats(host, world))
 		return false;
 	// The view has yet to record this return, and may have an earlier one.
 	const upSince = last?.status.kind === 'failed' ? uptime : (returnedAt(last) ?? uptime);
