@@ -11,8 +11,9 @@ import {
 	readFileSync,
 	rmSync,
 	symlinkSync,
+	writeFileSync,
 } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import { outputFolder } from '../output.ts';
 import type { Story } from '../story.ts';
 import { type RecordedPlay, readLines, writeLines } from './record.ts';
@@ -54,11 +55,32 @@ function cacheKeyOf(commit: string, isWhole: boolean, selection: Selection): str
 	return hash.digest('hex').slice(0, 16);
 }
 
+/** Lets the harness import a file of the product under the path to which it has moved since. */
+function addMovedFiles(commit: string, tree: string): void {
+	const args = [
+		'diff',
+		'--name-status',
+		'--diff-filter=R',
+		'-M',
+		commit,
+		'--',
+		'handlers',
+		'checks',
+	];
+	const renames = execFileSync('git', args, { encoding: 'utf8' }).matchAll(/\t(.*\.ts)\t(.*\.ts)/g);
+	for (const [, from = '', to = ''] of renames) {
+		mkdirSync(dirname(join(tree, to)), { recursive: true });
+		writeFileSync(join(tree, to), `export * from './${relative(dirname(to), from)}';\n`);
+	}
+}
+
 function copyTree(commit: string, isWhole: boolean, tree: string): void {
 	execFileSync('git', ['archive', '--output', join(tree, 'tree.tar'), commit]);
 	execFileSync('tar', ['-xf', 'tree.tar'], { cwd: tree });
 	symlinkSync(resolve('node_modules'), join(tree, 'node_modules'));
-	for (const dir of isWhole ? [] : harness) cpSync(dir, join(tree, dir), { recursive: true });
+	if (isWhole) return;
+	for (const dir of harness) cpSync(dir, join(tree, dir), { recursive: true });
+	addMovedFiles(commit, tree);
 }
 
 function argumentsFor(selection: Selection, tree: string): string[] {
