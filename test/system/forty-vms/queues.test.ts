@@ -154,6 +154,7 @@ describe('after the death of a host', { concurrency: true }, () => {
 			await sleep(50_000);
 		};
 		const reviveBy = async (frozen: string) => {
+			await untilForgottenByGossip('n5');
 			const revived = untilHealth('passing');
 			// It would exchange its view with a random member as it thaws, but most of them are dead in this suite.
 			const { http } = cloud.host(frozen).agent('storage');
@@ -169,7 +170,6 @@ describe('after the death of a host', { concurrency: true }, () => {
 		for (const frozen of ['s3', 's4']) cloud.host(frozen).pause();
 		await Promise.all(['s3', 's4'].map(untilForgottenByGossip));
 		await lab.crash();
-		await untilForgottenByGossip('n5');
 		await reviveBy('s3');
 		await untilStatus(lab, 'failed');
 		await reviveBy('s4');
