@@ -28,10 +28,15 @@ test('a shutdown that hangs with its links up pages once, within ten minutes', a
 	assert.equal(pages().length, 1);
 });
 
-test('a host whose agents were stopped, and which Nova has up, pages nobody', async () => {
-	const { wait, pages } = await afterAgentsLeft();
-	await wait(1800);
-	assert.deepEqual(pages(), []);
+test('a host whose agents were stopped pages nobody, also while Nova receives no heartbeats', async () => {
+	const { cloud, wait, pages } = await afterAgentsLeft();
+	await wait(900);
+	cloud.nova.isBrokerAway = true;
+	await wait(900);
+	assert.deepEqual(
+		pages().filter(({ host }) => host === 'n01'),
+		[],
+	);
 });
 
 test('a host that stays off without running VMs gets one warning, and a page once an owner starts a VM', async () => {

@@ -181,13 +181,15 @@ function ofBmcs(plan: Plan): Impairment[] {
 		Object.values(snapshots).some((one) => addressIn(one, host) !== undefined),
 	);
 	const unfenceable = hosts.flatMap((host) => unfenceableFinding(host, host, world) ?? []);
-	if (unfenceable.length > 0) return merged(unfenceable, plan);
+	const worse = merged(unfenceable, plan);
+	const codeOf = (one: Impairment) => (one.kind === 'found' ? one.found.code : one.code);
+	if (worse.some((one) => codeOf(one) === 'bmc-unreadable')) return worse;
 	// A block in Ceph would do for these, but would leave their old VMs running.
 	const blockable = hosts.flatMap((host) => {
 		const fault = bmcFault(host, world);
-		return fault ? bmcFaultFinding(host, fault, levels.warning) : [];
+		return fault?.kind === 'unusable' ? bmcFaultFinding(host, fault, levels.warning) : [];
 	});
-	return merged(blockable, plan, { canBlock: true });
+	return [...worse, ...merged(blockable, plan, { canBlock: true })];
 }
 
 /** `findings` are those of this cycle. */

@@ -18,6 +18,7 @@ import { mayBeFenced } from '#core/decide/recovery/block.ts';
 import { isUpNowhere, type Vector } from '#core/model/health.ts';
 import { isFencedInStorm } from '#core/model/incident.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
+import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import type { HostState } from '#core/model/view.ts';
 import {
@@ -35,6 +36,8 @@ import { postponementOf } from '../vms/postponed-recovery.ts';
 
 /** A host without VMs that left Consul and has not returned gets a warning after this time. */
 const leftEmptySeconds = 1800;
+/** If Nova cannot list its VMs, no deadline runs for them, and it is critical after this time. */
+const leftUnlistedSeconds = 7200;
 
 /** A whole rack is reported within this time of its fencing. */
 export const stormRecoveryMs = 120_000;
@@ -99,7 +102,9 @@ export function failedHostLevel(
 		// A host whose VMs were overdue already still gets the time for a reboot.
 		const hasOverdueVms = ageSeconds >= timers.stormCooldown && isOverdue(facts, world);
 		// The VMs of a host that still sends heartbeats run, and only lack protection.
-		const hasDownVms = hasOverdueVms && !runsUnseenByConsul(facts, world);
+		const list = vmListOf(host, world.stored);
+		const isLongUnlisted = (!list || list.is_unlistable) && ageSeconds >= leftUnlistedSeconds;
+		const hasDownVms = (hasOverdueVms || isLongUnlisted) && !runsUnseenByConsul(facts, world);
 		if (wasForcedOut || hasDownVms) return levels.critical;
 		return hasOverdueVms || ageSeconds >= leftEmptySeconds ? levels.warning : 0;
 	}

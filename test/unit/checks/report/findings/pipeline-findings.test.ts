@@ -115,7 +115,7 @@ for (const { name, spec, level, expected } of [
 		]);
 	});
 }
-test('a host that left and never came back is a warning after 30 min, and stays one without VMs that are down', () => {
+test('a host that left and never came back is a warning after 30 min, and critical after 2 h if its VMs are unknown', () => {
 	const after = [600, 1900, 7300].map((at) =>
 		levels(
 			planAfterTimeline([
@@ -124,7 +124,7 @@ test('a host that left and never came back is a warning after 30 min, and stays 
 			]),
 		),
 	);
-	assert.deepEqual(after, [[], [1], [1]]);
+	assert.deepEqual(after, [[], [1], [2]]);
 });
 test('a host that was forced out of Consul while it was down is critical at once', () => {
 	assert.deepEqual(levels(planFromView(left, 0, planAfter(60, twoDead).view)), [2]);
