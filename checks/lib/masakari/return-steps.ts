@@ -36,7 +36,7 @@ interface ReturningHost {
  * The next step. `wait`: the obstacle will clear by itself. `refuse`: an operator has to act first.
  */
 export type ReturnStep =
-	| { readonly kind: 'enable'; readonly service: ComputeService }
+	| { readonly kind: 'enable' | 'force-up'; readonly service: ComputeService }
 	| { readonly kind: 'end-maintenance' }
 	| { readonly kind: 'done' }
 	| { readonly kind: 'wait'; readonly why: string }
@@ -50,23 +50,25 @@ export type ReturnStep =
 export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	const { host, service, evacuations, before, heartbeats } = returning;
 	if (service === null) return { kind: 'wait', why: reasons.computeUnlisted };
-	if (service === undefined || (service.isEnabled && !service.isForcedDown)) {
+	// A reserved host stays disabled, whoever has disabled it, or it would fill up with new VMs.
+	if (service === undefined || ((service.isEnabled || host.reserved) && !service.isForcedDown)) {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
 	}
-	const disabled = disabledByOperator(service, before);
+	const disabled = !host.reserved && disabledByOperator(service, before);
 	if (disabled) {
 		const why = reasons.disabledByOthers(disabled.reason);
 		const isUntouched = !host.on_maintenance && !service.isForcedDown && evacuations.length === 0;
 		const remedy = isUntouched ? reasons.enableInNova(host) : reasons.enableByHand(host);
 		return { kind: 'refuse', why, remedy };
 	}
-	if (returning.lacksRequiredBaseline && !service.isEnabled)
+	if (returning.lacksRequiredBaseline && !service.isEnabled && !host.reserved)
 		return { kind: 'refuse', why: reasons.baselineUnknown };
 	if (!isComputeAlive(service, heartbeats))
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
 	const oldCopies = countOldCopies(evacuations);
 	if (oldCopies > 0) return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
-	return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'enable', service };
+	if (host.on_maintenance) return { kind: 'end-maintenance' };
+	return { kind: host.reserved ? 'force-up' : 'enable', service };
 }
 
 /**

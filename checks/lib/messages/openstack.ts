@@ -122,8 +122,11 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 			fixes.deleteKey({ key }),
 		),
 	}),
-	'out-of-service': ({ name }) => ({
+	'out-of-service': ({ name, by_process_monitor }) => ({
 		summary: `${name} is up, but Masakari still has it on maintenance`,
+		...(by_process_monitor && {
+			evidence: "Masakari's process monitor has reported a stopped process there",
+		}),
 		outlook: 'It would not be evacuated if it failed now, even if Nova has it enabled.',
 		...run('if it is fit to run VMs again', fixes.return({ name })),
 	}),
@@ -144,9 +147,11 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		...run('unless that is intended', fixes.enableSegment({ segment })),
 	}),
 	'no-reserved-host': ({ segment }) => ({
-		summary: `The failover segment ${segment} has no reserved host left`,
-		outlook: 'Its hosts would not be evacuated after a failure.',
-		next: 'reserve an empty host in Masakari, or use the recovery method rh_priority.',
+		summary: `The failover segment ${segment} has no reserved host that is up`,
+		outlook: 'Masakari would evacuate none of its hosts.',
+		next: 'repair its reserved host, reserve an empty one, or use the recovery method rh_priority.',
+		details:
+			'After Masakari has given up, evacuate_vms: auto or hostmonitor restart-vms can move the VMs to any host that has room.',
 	}),
 	'no-segment': ({ name }, { isPartlyReachable }) => ({
 		summary: `${name} is in no failover segment of Masakari`,

@@ -104,7 +104,7 @@ export interface OpenStackFindingFacts {
 	'clock-unknown': NoFacts;
 	/** Masakari lacks the recorded notification, or (`foreign`) has it for another host. */
 	'notification-unknown': AboutHost<{ uuid: string | null; key: string; foreign: boolean }>;
-	'out-of-service': AboutHost;
+	'out-of-service': AboutHost<{ by_process_monitor?: true }>;
 	/** Nova has the host forced down, and it has no open incident. */
 	'forced-down': AboutHost;
 	'return-waits': AboutHost<{ error: string }>;

@@ -90,6 +90,8 @@ export type NotifiedHostFacts = AboutHost<{
 	queued?: RetryQueue;
 	/** All VMs that are down have been moved by Masakari, and only need a start. */
 	only_stopped?: true;
+	/** The names of the VMs that are down, if Masakari is set to evacuate none of them. */
+	unprotected?: readonly string[];
 	/** `evacuate_vms: auto` is at work on the VMs that are left, or needs an operator for some. */
 	auto_evacuation?: 'trying' | 'stopped';
 	/** The first of its VMs whose rebuild hangs. */
@@ -217,6 +219,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateCode}`, HeldHost
 		moved?: true;
 		maybe?: true;
 		starting?: true;
+		/** It would page, but Masakari is set to evacuate none of these VMs. */
+		unprotected?: true;
 		not_started?: StartObjection;
 	}>;
 	/**

@@ -69,6 +69,7 @@ export const journalTexts = {
 	startedNotification: (outcome: string) =>
 		`notification of the host's return (STARTED): ${outcome}`,
 	enabledInNova: 'enabled the compute service in Nova',
+	forcedUp: 'cleared forced_down in Nova',
 	offMaintenance: 'ended the maintenance in Masakari',
 	event: (id: string, error: string | null) =>
 		error === null ? `event ${id}: sent` : `event ${id}: not sent: ${error}`,

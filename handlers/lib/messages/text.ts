@@ -172,6 +172,8 @@ export const fixes = {
 	},
 	enableInNova: ({ name }: Named) =>
 		`openstack compute service set --enable ${shellQuote(name)} nova-compute`,
+	reserve: ({ segment, name }: Named & { readonly segment: string }) =>
+		`openstack segment host update --reserved True ${shellQuote(segment)} ${shellQuote(name)}`,
 	enableSegment: ({ segment }: { readonly segment: string }) =>
 		`openstack segment update --is_enabled True ${shellQuote(segment)}`,
 };

@@ -114,7 +114,13 @@ export interface Causes {
 	 * The host is `on_maintenance` in Masakari. `alive` says that the host, as it is really observed,
 	 * needs no recovery.
 	 */
-	'out-of-service': { name: string; segment: string; alive: boolean; by_recovery?: true };
+	'out-of-service': {
+		name: string;
+		segment: string;
+		alive: boolean;
+		by_recovery?: true;
+		by_process_monitor?: true;
+	};
 	/** Masakari would refuse the notification as a duplicate before `until`. */
 	'too-soon': { until: EpochMs };
 	/** This controller runs with `mode: observe`. */

@@ -151,8 +151,12 @@ export interface SegmentHost {
 	readonly on_maintenance: boolean;
 	readonly segment: string;
 	readonly segment_enabled: boolean;
-	/** Its segment evacuates only to a reserved host, and has none left. */
-	readonly lacksSpare?: true;
+	/** Its segment's `recovery_method`; absent if that is `auto`. */
+	readonly recoveryMethod?: string;
+	/** It is kept empty and disabled in Nova, until Masakari evacuates another host to it. */
+	readonly reserved?: true;
+	/** Masakari's process monitor has caused its `on_maintenance`. */
+	readonly isSetByProcessMonitor?: true;
 }
 
 /** The result of reading Masakari, or why that failed. */

@@ -68,6 +68,11 @@ export interface Settings
 	readonly startsVms?: true;
 	/** `evacuate_vms: auto`. */
 	readonly evacuatesVms?: true;
+	/**
+	 * The metadata key without which Masakari evacuates no VM. Absent if it evacuates all. It comes from
+	 * `room`, only lowers alerts, and is not part of the digest.
+	 */
+	readonly requiredHaKey?: string;
 	/** `masakari.wait`. No power-off or notification depends on it, and it is not part of the digest. */
 	readonly masakariWaitMs?: number;
 	/** `masakari.retrying_engines`. Only commands use it, and it is not part of the digest. */

@@ -148,6 +148,7 @@ export function openNovaApi(
 			});
 		},
 		forceDown: ({ host }) => update('force-down', host, { isForcedDown: true }),
+		forceUp: ({ host }) => update('enable', host, { isForcedDown: false }),
 		returnToService: ({ host }) => update('enable', host, inService),
 	};
 }

@@ -7,7 +7,7 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import type { Baseline } from '../../model/annotations.ts';
-import type { ComputeService } from '../../model/openstack.ts';
+import type { ComputeService, SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { awaitsListing, mustRun, type VmList } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
@@ -37,6 +37,7 @@ export function decideBaseline(
 	list: VmList | undefined,
 	previous: Baseline | undefined,
 	at: EpochMs,
+	inMasakari?: SegmentHost,
 ): Baseline {
 	const { isEnabled, disabledReason: reason } = service;
 	const isDisabledByOperator =
@@ -49,6 +50,7 @@ export function decideBaseline(
 		version: 1,
 		at,
 		...(disabled && { disabled }),
+		...(inMasakari?.reserved && { was_reserved: true }),
 		...(running && { running, is_copy: true }),
 	};
 }

@@ -50,6 +50,7 @@ export function countVms(list: VmList, incident: Incident, now: EpochMs): VmCoun
 		),
 		...skipped.map(({ name }) => reasons.vmSkipped(name)),
 	];
+	const unprotected = vms.filter((vm) => vm.is_unprotected && vm.state !== 'running').length;
 	const moved = running.length - stayed;
 	const hasProgress = moved > (previous?.running ?? 0) - (previous?.stayed ?? 0);
 	const firstAt = previous?.first_at ?? (moved > 0 ? now : undefined);
@@ -62,5 +63,6 @@ export function countVms(list: VmList, incident: Incident, now: EpochMs): VmCoun
 		...(firstAt !== undefined && { first_at: firstAt }),
 		...(lastAt !== undefined && { last_at: lastAt }),
 		...(stayed > 0 && { stayed }),
+		...(unprotected > 0 && { unprotected }),
 	};
 }

@@ -40,6 +40,8 @@ export interface Circumstances {
 	readonly isHostOff: (name: string) => boolean;
 	/** Whether a request that was sent then may still wait in a host's queue. */
 	readonly mayStillArrive: (sentAt: EpochMs) => boolean;
+	/** The metadata key without which Masakari evacuates no VM, if there is one. */
+	readonly requiredHaKey?: string | undefined;
 	readonly now: EpochMs;
 }
 

@@ -79,7 +79,10 @@ export interface Masakari {
 	 * notification.
 	 */
 	testNotifyPermission(now: () => EpochMs): Promise<PermissionResult>;
-	/** Masakari refuses this with 409 while any host of the segment is being recovered. */
+	/**
+	 * Also makes the host a reserved one, if `host` is. Masakari refuses this with 409 while any host of
+	 * the segment is being recovered.
+	 */
 	endMaintenance(host: SegmentHost): Promise<UpdateResult>;
 	/**
 	 * Gets a token, resolves the name and completes TCP and TLS, so that the POST itself is a single
@@ -218,7 +221,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 				return { ok: false, error: messageOf(error) };
 			}
 		},
-		endMaintenance: async ({ uuid, segment }) => {
+		endMaintenance: async ({ uuid, segment, reserved }) => {
 			try {
 				const { items } = await readAllPages(get, '/segments', {}, parseSegments);
 				const found = items.find(({ name }) => name === segment);
@@ -228,7 +231,9 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 						url: `${endpoint}${path}`,
 						method: 'PUT',
 						headers: { ...postHeaders, ...headers },
-						body: JSON.stringify({ host: { on_maintenance: false } }),
+						body: JSON.stringify({
+							host: { on_maintenance: false, ...(reserved && { reserved }) },
+						}),
 						tls,
 						...requestOptions,
 					}),

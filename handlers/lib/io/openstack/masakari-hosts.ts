@@ -103,13 +103,11 @@ async function refreshRows(
 }
 
 function hostsByName(segments: readonly Segment[], lists: HostLists) {
-	const hosts = new Map<string, SegmentHost>();
+	const hosts = new Map<string, SegmentHost & Pick<ListedHost, 'updated_at'>>();
 	for (const { uuid, name, enabled, recoveryMethod } of segments) {
-		const listed = lists.get(uuid) ?? [];
-		const hasSpare = listed.some((host) => host.reserved && !host.on_maintenance);
-		const lacksSpare = enabled && recoveryMethod === 'reserved_host' && !hasSpare;
-		const segment = { segment: name, segment_enabled: enabled, ...(lacksSpare && { lacksSpare }) };
-		for (const { id: _, ...host } of listed)
+		const method = recoveryMethod && { recoveryMethod };
+		const segment = { segment: name, segment_enabled: enabled, ...method };
+		for (const { id: _, ...host } of lists.get(uuid) ?? [])
 			hosts.set(hostIdOf(host.name), { ...host, ...segment });
 	}
 	return hosts;

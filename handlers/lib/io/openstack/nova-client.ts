@@ -67,6 +67,8 @@ export interface Nova {
 	 * with 400 until the host has cleaned up its copies of evacuated VMs.
 	 */
 	returnToService(service: ComputeService): Promise<NovaResult<null>>;
+	/** Only clears `forced_down`, and leaves a disabled service disabled. Nova can refuse it likewise. */
+	forceUp(service: ComputeService): Promise<NovaResult<null>>;
 	/**
 	 * Lists the VMs that Nova has on this host. The list is empty, too, if its cell is unreachable.
 	 */
@@ -224,6 +226,10 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 	 */
 	const updateByHost = ({ host }: ComputeService, path: string, fields: object = {}) =>
 		call('PUT', `/os-services/${path}`, ignoreBody, { host, binary: 'nova-compute', ...fields });
+	const setForcedDown = (service: ComputeService, update: { readonly forced_down: boolean }) =>
+		version === byUuidMicroversion
+			? call('PUT', `/os-services/${service.id}`, ignoreBody, update)
+			: updateByHost(service, 'force-down', update);
 
 	const actOn = (id: string, action: object, isStillAllowed?: () => boolean) =>
 		call('POST', `/servers/${id}/action`, ignoreBody, action, isStillAllowed);
@@ -236,10 +242,8 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			const found = await read('/os-services', { binary: 'nova-compute', host }, parseServices);
 			return found.ok ? { ok: true, value: found.value[0] ?? null } : found;
 		},
-		forceDown: (service) =>
-			version === byUuidMicroversion
-				? call('PUT', `/os-services/${service.id}`, ignoreBody, { forced_down: true })
-				: updateByHost(service, 'force-down', { forced_down: true }),
+		forceDown: (service) => setForcedDown(service, { forced_down: true }),
+		forceUp: (service) => setForcedDown(service, { forced_down: false }),
 		returnToService: async (service) => {
 			const update = { forced_down: false, status: 'enabled' };
 			if (version === byUuidMicroversion)

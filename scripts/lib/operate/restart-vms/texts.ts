@@ -96,7 +96,7 @@ function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 		'masakari-works': `Masakari may still move it: ${masakariText(plan)}`,
 		'dead-destination':
 			'another host has just failed, and Nova could still send the VM there. Try again in 2 min.',
-		skipped: `Masakari skips it on purpose. It can be started once ${name} is back. Only if that is off, and its owner wants it moved, run: ${evacuateCommand('ID')}`,
+		skipped: `Masakari skips it on purpose. It can be started once ${name} is back. Only if ${name} is off and stays off, and its owner wants it moved, run: ${evacuateCommand('ID')}`,
 		unfenced: `it may still run on ${name}, which is not proven off: ${unproven}. ${proof?.kind === 'running' ? 'Power it off first, and run this command again.' : declaration}`,
 	};
 	return texts[obstacle];

@@ -31,6 +31,7 @@ import { type Finding, levels } from '../../../model/finding.ts';
 import { credentialsExpireSoon } from '../../../model/permission.ts';
 import { finding } from '../findings.ts';
 import { isForgottenHost } from './coverage.ts';
+import { segmentsKnownWithoutSpare } from './reserved-hosts.ts';
 
 /** The parts of the world that Masakari's data is compared with. */
 type ObservedCloud = Pick<World, 'settings' | 'reads' | 'stored' | 'now'>;
@@ -55,7 +56,7 @@ export function decideMasakariFindings(
 		...clockFindings(masakari),
 		...outOfServiceFindings(comparison),
 		...disabledSegmentFindings(comparison),
-		...segmentsWithoutSpare(masakari.hosts).map((segment) =>
+		...segmentsKnownWithoutSpare(masakari.hosts, cloud).map((segment) =>
 			finding('no-reserved-host', levels.warning, { segment }),
 		),
 		...refusedNameFindings(comparison),
@@ -218,15 +219,14 @@ export const hostsInService = (
  */
 function outOfServiceFindings(comparison: Comparison): Finding[] {
 	const stillOnMaintenance = inService(comparison).filter(({ on_maintenance }) => on_maintenance);
-	return stillOnMaintenance.map(({ name, host }) => ({
-		...finding('out-of-service', levels.warning, { name }),
+	return stillOnMaintenance.map(({ name, host, isSetByProcessMonitor }) => ({
+		...finding('out-of-service', levels.warning, {
+			name,
+			...(isSetByProcessMonitor && { by_process_monitor: true }),
+		}),
 		host,
 	}));
 }
-
-/** Returns the segments in which Masakari would evacuate nothing, for lack of a reserved host. */
-export const segmentsWithoutSpare = (hosts: ReadonlyMap<string, SegmentHost>): string[] =>
-	[...new Set([...hosts.values()].flatMap((host) => (host.lacksSpare ? host.segment : [])))].sort();
 
 /** Reports disabled segments. Masakari ignores notifications for their hosts. */
 function disabledSegmentFindings({ hosts, monitored }: Comparison): Finding[] {

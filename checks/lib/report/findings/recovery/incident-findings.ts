@@ -108,6 +108,8 @@ export function recoveryFinding(
 	return finding('host-reported', levels.warning, {
 		...facts,
 		...(isTakenOver && { acknowledged: true }),
+		...(stage.reason === 'unprotected-left' &&
+			downVms.length > 0 && { unprotected: downVms.map((vm) => vm.name) }),
 	});
 }
 
