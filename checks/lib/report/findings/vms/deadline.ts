@@ -11,7 +11,7 @@ import { areBeingStarted } from '#core/decide/vms/auto-start.ts';
 import { hasLeftAllNetworks } from '#core/decide/vms/lifecycle.ts';
 import { mayHaveDownVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
-import { unconfirmedSinceMs, type VmList } from '#core/model/vm-list.ts';
+import { lacksOnlyUnprotectedVms, unconfirmedSinceMs, type VmList } from '#core/model/vm-list.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '#core/model/world.ts';
 import { isRetired } from '../../../outage/empty-hosts.ts';
 import { postponementOf } from './postponed-recovery.ts';
@@ -57,6 +57,7 @@ const isUpInNova = (facts: HostFacts, world: World): boolean =>
 /** Whether the alarm is held back right now. That moves no clock, so it comes as soon as this ends. */
 export function isHeldBack(facts: HostFacts, list: VmList, plan: Plan): boolean {
 	const [{ host }, { world, view }] = [facts, plan];
+	if (lacksOnlyUnprotectedVms(list)) return true;
 	if (areBeingStarted(facts, list, world) && !isOverdue(facts, world, headStartMs + startMs))
 		return true;
 	if (list.vms?.some(({ state }) => state === 'stopped')) return false;

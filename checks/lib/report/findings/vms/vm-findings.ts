@@ -103,9 +103,11 @@ function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
 	const vms = isStarting ? stopped : left;
 	const mayBeOwners = ({ status, on, is_stopped_by_nova }: ListedVm) =>
 		status === 'SHUTOFF' && !on && !is_stopped_by_nova;
+	const needsOperator = !isStarting && !isPlanned(vms, outage);
+	const isUnprotected = needsOperator && vms.every((vm) => vm.is_unprotected);
 	return finding(
 		'vms-stopped',
-		isStarting || isPlanned(vms, outage) ? levels.warning : levels.critical,
+		needsOperator && !isUnprotected ? levels.critical : levels.warning,
 		{
 			name: list.name,
 			forced_down: isStillForcedDown(record),
@@ -117,6 +119,7 @@ function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
 			...(list.back_at === undefined && { moved: true }),
 			...(vms.some(mayBeOwners) && { maybe: true }),
 			...(isStarting && { starting: true }),
+			...(isUnprotected && { unprotected: true }),
 			...(objection && { not_started: objection }),
 		},
 	);
