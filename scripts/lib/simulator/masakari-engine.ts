@@ -36,6 +36,8 @@ export class MasakariEngine {
 	moveTimeoutSeconds = 90;
 	/** False where Nova's short and full host names differ: it then takes each VM for moved at once. */
 	waitsForVms = true;
+	/** Its `evacuate_all_instances`. */
+	evacuatesAll = true;
 	/** By host: whether it sent heartbeats when the engine last tried to move its VMs. */
 	readonly wasRunningAtEvacuation = new Map<string, boolean>();
 	/** Since release 15, such a notification ends as `failed` even if its retry moves all VMs. */
@@ -47,6 +49,12 @@ export class MasakariEngine {
 
 	constructor(cloud: Surroundings) {
 		this.#cloud = cloud;
+	}
+
+	/** Makes a host a reserved one, as an operator does: it is disabled in Nova, and flagged in Masakari. */
+	reserve(host: string): void {
+		this.#cloud.nova.editService(host, { isEnabled: false });
+		this.#cloud.masakari.setReserved(host, { isOn: true });
 	}
 
 	accept(row: VirtualRow): void {
@@ -131,6 +139,7 @@ export class MasakariEngine {
 		if (row.event !== 'STOPPED') return 'finished';
 		row.status = 'running';
 		this.#cloud.masakari.setMaintenance(row.host, { isOn: true });
+		this.#cloud.masakari.setReserved(row.host, { isOn: false });
 		if (yield* this.#evacuate(row)) return 'finished';
 		row.status = 'error';
 		yield this.#cloud.randomOf(`engine ${row.host}`).between(1, retrySeconds);
@@ -147,7 +156,24 @@ export class MasakariEngine {
 		return haveAllMoved ? 'finished' : 'failed';
 	}
 
+	/** Runs the flows of the segment's method, until one of them has moved all VMs. */
 	*#evacuate(row: VirtualRow): Work<boolean> {
+		const { recoveryMethod, reservedHosts } = this.#cloud.masakari;
+		const anyHost = [undefined];
+		const flows = {
+			auto: [anyHost],
+			reserved_host: [reservedHosts],
+			rh_priority: [reservedHosts, anyHost],
+			auto_priority: [anyHost, reservedHosts],
+		}[recoveryMethod];
+		// Without a reserved host that flow fails at once, and does not even disable the failed host.
+		for (const targets of flows)
+			if (targets.length > 0 && (yield* this.#runFlow(row, targets))) return true;
+		return false;
+	}
+
+	/** Tries each target in turn. It is a reserved host, or undefined if Nova is to choose. */
+	*#runFlow(row: VirtualRow, targets: readonly (string | undefined)[]): Work<boolean> {
 		const { host } = row;
 		const { nova } = this.#cloud;
 		const isNovaAway = () => nova.isAway || nova.hostsInDownCell.has(host);
@@ -157,21 +183,31 @@ export class MasakariEngine {
 		nova.editService(host, { isEnabled: false, disabledReason: 'Masakari detected host failed.' });
 		yield (isUnanswered ? rpcTimeoutSeconds : 0) + this.waitSeconds;
 		if (isNovaAway()) return false;
-		const haveAllMoved = yield* this.#moveVms(host);
-		if (!haveAllMoved) this.#withFailedMoves.add(row);
-		return haveAllMoved;
+		for (const target of targets) {
+			if (yield* this.#moveVms(host, target)) return true;
+			this.#withFailedMoves.add(row);
+		}
+		return false;
 	}
 
-	*#moveVms(host: string): Work<boolean> {
-		const { nova } = this.#cloud;
+	*#moveVms(host: string, target?: string): Work<boolean> {
+		const { nova, masakari } = this.#cloud;
 		this.wasRunningAtEvacuation.set(host, nova.sendsHeartbeats(host));
-		const waiting = nova.vmsOn(host).reverse();
+		const waiting = nova
+			.vmsOn(host)
+			.filter((vm) => this.evacuatesAll || vm.isHaEnabled)
+			.reverse();
+		// A reserved host is used up even if it takes no VM.
+		if (target && waiting.length > 0) {
+			nova.editService(target, { isEnabled: true, disabledReason: null });
+			masakari.setReserved(target, { isOn: false });
+		}
 		if (waiting.length > 0 && nova.isBrokerAway) return false;
 		if (waiting.length === 0 && this.waitsForVms) yield nova.moveSeconds;
 		let haveAllMoved = true;
 		while (waiting.length > 0) {
 			// The real threads each take the next VM as soon as they are free.
-			let moves = waiting.splice(0, threads).map((vm) => this.#moveLocked(vm, host));
+			let moves = waiting.splice(0, threads).map((vm) => this.#moveLocked(vm, host, target));
 			while (moves.length > 0) {
 				const steps = moves.map((move) => move.next());
 				haveAllMoved &&= steps.every(({ value }) => value !== false);
@@ -182,23 +218,23 @@ export class MasakariEngine {
 		return haveAllMoved;
 	}
 
-	*#moveLocked(vm: VirtualVm, host: string): Work<boolean> {
+	*#moveLocked(vm: VirtualVm, host: string, target?: string): Work<boolean> {
 		const { nova } = this.#cloud;
 		const wasLocked = vm.isLocked;
 		if (!wasLocked) requestOnVm(nova, vm, 'lock', user);
-		const hasMoved = yield* this.#move(vm, host);
+		const hasMoved = yield* this.#move(vm, host, target);
 		if (!wasLocked) requestOnVm(nova, vm, 'unlock', user);
 		return hasMoved;
 	}
 
 	/** Follows `_evacuate_and_confirm`. A VM that fails in ERROR shows no change, so it is awaited in vain. */
-	*#move(vm: VirtualVm, host: string): Work<boolean> {
+	*#move(vm: VirtualVm, host: string, target?: string): Work<boolean> {
 		const { nova, time } = this.#cloud;
 		const { state, task } = vm;
 		if (task || !['active', 'error', 'stopped'].includes(state))
 			requestOnVm(nova, vm, 'resetState', user);
 		const [before, giveUpAt] = [vm.state, time.seconds + this.moveTimeoutSeconds];
-		if (evacuate(nova, vm, user) !== 200) return false;
+		if (evacuate(nova, vm, user, target) !== 200) return false;
 		if (!this.waitsForVms) return true;
 		for (yield nova.moveSeconds; vm.host === host; yield pollSeconds)
 			if (time.seconds >= giveUpAt || (vm.state === 'error' && before !== 'error')) return false;

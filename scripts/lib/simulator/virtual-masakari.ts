@@ -53,7 +53,12 @@ const generatedAt = (row: { readonly generated_time: string }) => Date.parse(row
 export const isUnfinished = ({ status }: NotificationRow): boolean =>
 	!finalStatuses.some((final) => final === status);
 
+export const recoveryMethods = ['auto', 'reserved_host', 'rh_priority', 'auto_priority'] as const;
+export type RecoveryMethod = (typeof recoveryMethods)[number];
+
 export class VirtualMasakari {
+	/** That of its only segment. */
+	recoveryMethod: RecoveryMethod = 'auto';
 	readonly rows: VirtualRow[] = [];
 	isUnreachable = false;
 	/** How long its API takes for an answer. */
@@ -69,6 +74,7 @@ export class VirtualMasakari {
 	readonly #hosts: readonly string[];
 	readonly #time: Timeline;
 	readonly #onMaintenance = new Set<string>();
+	readonly #reserved = new Set<string>();
 
 	constructor(hosts: readonly string[], time: Timeline) {
 		this.#hosts = hosts;
@@ -94,10 +100,15 @@ export class VirtualMasakari {
 	facts(now: () => number): MasakariFacts {
 		const date = Math.floor(this.#time.wallTimeMs / 1000) * 1000;
 		const names = this.#hosts.filter((name) => !this.absentHosts.has(name));
+		const method = this.recoveryMethod !== 'auto' && { recoveryMethod: this.recoveryMethod };
 		const hosts = names.map((name): [string, SegmentHost] => {
 			const on_maintenance = this.#onMaintenance.has(name);
 			const segment = { segment: 'az1', segment_enabled: true };
-			return [name, { uuid: `uuid-${name}`, name, on_maintenance, ...segment }];
+			const reserved = this.isReserved(name) && { reserved: true as const };
+			return [
+				name,
+				{ uuid: `uuid-${name}`, name, on_maintenance, ...segment, ...method, ...reserved },
+			];
 		});
 		const rows = this.#rowsSince(
 			this.#time.wallTimeMs - 3_600_000,
@@ -163,10 +174,27 @@ export class VirtualMasakari {
 		return this.#onMaintenance.has(host);
 	}
 
+	isReserved(host: string): boolean {
+		return this.#reserved.has(host);
+	}
+
+	/** The hosts that a recovery would try, whether or not they run. */
+	get reservedHosts(): string[] {
+		return this.#hosts.filter((host) => this.isReserved(host) && !this.isOnMaintenance(host));
+	}
+
+	setReserved(host: string, { isOn }: { readonly isOn: boolean }): void {
+		if (isOn === this.isReserved(host)) return;
+		this.changeCount++;
+		if (isOn) this.#reserved.add(host);
+		else this.#reserved.delete(host);
+	}
+
 	/** Masakari refuses to change a host while any notification of its segment is unfinished. */
-	endMaintenance(host: string): UpdateResult {
+	endMaintenance(host: string, { reserves = false } = {}): UpdateResult {
 		if (this.rows.some(isUnfinished)) return { ok: false, error: 'Conflict', status: 409 };
 		this.setMaintenance(host, { isOn: false });
+		if (reserves) this.setReserved(host, { isOn: true });
 		return { ok: true };
 	}
 

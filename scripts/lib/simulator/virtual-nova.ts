@@ -55,6 +55,8 @@ export class VirtualNova {
 	onAction = (_vm: VirtualVm, _action: VmAction) => {};
 	/** Is called whenever a controller has the VMs of a host listed. */
 	onListing = (_controller: string) => {};
+	/** Whether each new VM gets the metadata `HA_Enabled`. */
+	marksNewVms = false;
 	/** Hosts without room for any VM. */
 	fullHosts: ReadonlySet<string> = new Set();
 	/** By host: the error with which it fails each evacuation, before it starts any guest. */
@@ -182,6 +184,7 @@ export class VirtualNova {
 	addVm(host: string): VirtualVm {
 		// The first VMs are older than any outage.
 		const vm = new VirtualVm(`vm${this.vms.length + 1}`, host, this.cloud.time.seconds || -86_400);
+		vm.isHaEnabled = this.marksNewVms;
 		this.vms.push(vm);
 		return vm;
 	}
