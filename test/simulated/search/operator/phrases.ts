@@ -3,7 +3,7 @@
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { networks } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
-import { removeFromOpenStack } from '../world/planned-work.ts';
+import { removeFromOpenStack, reserveHost } from '../world/planned-work.ts';
 import {
 	type Action,
 	agentFaults,
@@ -155,6 +155,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/(restore|check)( Keystone,)? Nova's API|repair Nova/, repairs(...nova)],
 	[/message (bus|broker)|RabbitMQ/, repairs('rabbitmq-away')],
 	[/if Nova has no room, make some|make room/, repairs('no-room', 'claims-are-refused')],
+	[/repair its reserved host, reserve an empty one/, ({ world }) => reserveHost(world)],
 	[/nova-conductor/, repairs('evacuation-hangs')],
 	[/the database of its cell|that its cell is up/, repairs('cell-down')],
 	[/check (that )?masakari-api/, repairs(...masakari)],

@@ -2,15 +2,16 @@
 
 import type { Finding } from '#checks/model/finding.ts';
 import type { SentEvent, World } from '../world/world.ts';
-import { isOnHold } from './questions.ts';
+import { isOnHold, isUnmarked } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 const lastWordOn = (world: World, host: string) => world.lastEventOf(host)?.text ?? 'no event';
 
 /** This is also judged before the tail, whose repairs nobody has asked for. */
 export function judgeVmsAfterAdvice(world: World, verdicts: Verdicts): void {
-	for (const [{ id }, { host }] of world.downVms)
-		verdicts.judge('bad-advice/vms-down', `${id} is down after: ${lastWordOn(world, host)}`, {
+	for (const [vm, { host }] of world.downVms)
+		verdicts.judge('bad-advice/vms-down', `${vm.id} is down after: ${lastWordOn(world, host)}`, {
+			'unmarked-vm': () => isUnmarked(world, vm) && !world.history('running', host).isTrue,
 			'pause-or-maintenance': () => isOnHold(world, host),
 			acknowledged: () =>
 				world.history('acknowledged', host).was() &&
@@ -21,7 +22,7 @@ export function judgeVmsAfterAdvice(world: World, verdicts: Verdicts): void {
 function isInService({ nova, cloud }: World, host: string): boolean {
 	const { isEnabled, isForcedDown } = nova.serviceOf(host).flags;
 	if (cloud.masakari.isOnMaintenance(host) || cloud.ceph.isBlocked(host)) return false;
-	return isEnabled && !isForcedDown;
+	return (isEnabled || cloud.masakari.isReserved(host)) && !isForcedDown;
 }
 
 const unprotectedHosts = (world: World) =>
@@ -49,5 +50,11 @@ export function judgeEnding(world: World, verdicts: Verdicts, findings: readonly
 			'disabled-by-an-operator': () => history('disabled-by-hand', host).was(),
 		});
 	const alarms = [...findings.filter(({ level }) => level === 2), ...standingAlarms(world)];
-	for (const { code, text } of alarms) verdicts.judge('bad-advice/open-alarm', `[${code}] ${text}`);
+	const awaitsRepair = [...world.downVms].some(
+		([vm, { host }]) => isUnmarked(world, vm) && !history('running', host).isTrue,
+	);
+	for (const { code, text } of alarms)
+		verdicts.judge('bad-advice/open-alarm', `[${code}] ${text}`, {
+			'unmarked-vm': () => code === 'host-reported' && awaitsRepair,
+		});
 }

@@ -24,6 +24,7 @@ export const excuses = {
 	'disabled-by-an-operator': 'docs/operations.md#return-a-host-to-service',
 	'history-lost-with-kv': 'docs/operations.md#back-up',
 	'wrong-bmc': 'docs/fencing.md#if-fencingyaml-names-the-wrong-bmc',
+	'unmarked-vm': 'docs/capacity.md#which-vms-masakari-evacuates',
 	'local-disks': 'docs/storage.md#local-disks',
 
 	// What the controllers cannot observe or do

@@ -112,3 +112,7 @@ export function isQuorumLossExcused(world: World): boolean {
 		events.findLast(({ code }) => code === 'hub-unreadable')?.level === 'critical';
 	return isPaged || isStillPaged || !controllers.some((name) => history('running', name).isTrue);
 }
+
+/** Whether Masakari is set to leave this VM on a failed host. */
+export const isUnmarked = ({ cloud }: World, { isHaEnabled }: Outage['vm']): boolean =>
+	!cloud.engine.evacuatesAll && !isHaEnabled;

@@ -6,6 +6,7 @@ import {
 	hasWrongBmc,
 	isOnHold,
 	isQuorumLossExcused,
+	isUnmarked,
 	type Outage,
 } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
@@ -91,6 +92,10 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 	const isShutDownInPause = history('pause').isTrue && history('shut-down', host).was(age + 1);
 	return {
 		'no-quorum': () => isQuorumLossExcused(world),
+		// It needs no page, but an event must have named it.
+		'unmarked-vm': () =>
+			isUnmarked(world, outage.vm) &&
+			world.events.some(({ at, text }) => at >= since && text.includes(outage.vm.id)),
 		'pause-or-maintenance': () =>
 			(history('maintenance', host).isTrue || isShutDownInPause) && !isOurs,
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),

@@ -23,6 +23,8 @@ export interface Selection {
 	/** The parts from 1 to `count` together have each story once. */
 	readonly part: readonly [number: number, count: number];
 	readonly hasAutoEvacuation: boolean;
+	/** Changes Masakari's set-up in every story. */
+	readonly masakari: Pick<Setup, 'method' | 'hasUnmarkedVm'>;
 }
 
 const withAutoEvacuation = ({ setup, ...story }: Story): Story => ({
@@ -71,8 +73,10 @@ function attendedPlaysOf(story: Story): Story[] {
 export async function* playPairs(workers: Workers, selection: Selection): AsyncGenerator<Outcome> {
 	const { singles, pairs } = select(selection);
 	const { pairCount, verb = `${verbNames.length} verbs` } = selection;
-	const play = (story: Story) =>
-		workers.run(selection.hasAutoEvacuation ? withAutoEvacuation(story) : story);
+	const play = (plain: Story) => {
+		const story = { ...plain, setup: { ...plain.setup, ...selection.masakari } };
+		return workers.run(selection.hasAutoEvacuation ? withAutoEvacuation(story) : story);
+	};
 	const playedAlone = new Map<string, Promise<Outcome>>();
 	const playAlone = (story: Story) => {
 		const key = JSON.stringify(story);

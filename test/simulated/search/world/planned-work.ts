@@ -49,6 +49,24 @@ export async function tryUntil(
 	return isDone();
 }
 
+/** Empties the last host that works, and reserves it, unless the segment has a reserved host that is up. */
+export async function reserveHost(world: World): Promise<void> {
+	const { nova, cloud } = world;
+	const works = (host: string) =>
+		nova.isUp(host) && nova.canStartVms(host) && !cloud.masakari.isOnMaintenance(host);
+	await tryUntil(
+		world,
+		() => cloud.masakari.reservedHosts.some(works),
+		() => {
+			const host = cloud.presentHosts.findLast(works);
+			if (host === undefined || nova.isAway) return;
+			if (nova.vmsOn(host).length === 0) return cloud.engine.reserve(host);
+			nova.editService(host, { isEnabled: false });
+			migrateVms(world, host, 5);
+		},
+	);
+}
+
 const isDrained = ({ nova }: World, host: string): boolean =>
 	!nova.isAway && !nova.serviceOf(host).flags.isEnabled && nova.vmsOn(host).length === 0;
 

@@ -1,0 +1,168 @@
+/** Other set-ups of Masakari than `auto`. `system/forty-vms/methods.test.ts` has these stories on the real one. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { recover } from '#cli/operate/recover.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { status } from '#cli/operate/status/command.ts';
+import type { RecoveryMethod } from '#cli/simulator/virtual-masakari.ts';
+import type { Feature } from '#test/simulated/search/story.ts';
+import { beginWithReservedHosts, beginWithUnmarkedVm } from '#test/simulated/search/world/setup.ts';
+import { startCloud } from './operated-cloud.ts';
+
+/** n04 is the reserved host. */
+async function withReserve(method: RecoveryMethod, features: readonly Feature[] = []) {
+	const story = await startCloud({ features });
+	const { cloud, own, events } = story;
+	cloud.masakari.recoveryMethod = method;
+	beginWithReservedHosts(cloud, ['n04']);
+	const flagsOf = (host: string) => {
+		const { isEnabled, isForcedDown } = cloud.nova.serviceOf(host).flags;
+		const { masakari } = cloud;
+		return {
+			isEnabled,
+			isForcedDown,
+			isReserved: masakari.isReserved(host),
+			isOnMaintenance: masakari.isOnMaintenance(host),
+		};
+	};
+	const haveMoved = () => own.every((vm) => vm.host !== 'n01' && vm.state === 'active');
+	const eventsOf = (code: string) => events.filter((event) => event.code === code);
+	return { ...story, flagsOf, haveMoved, eventsOf };
+}
+
+const idleReserve = {
+	isEnabled: false,
+	isForcedDown: false,
+	isReserved: true,
+	isOnMaintenance: false,
+};
+
+for (const [method, usesReserve] of [
+	['reserved_host', true],
+	['rh_priority', true],
+	['auto_priority', false],
+] as const)
+	test(`with ${method}, the VMs go to ${usesReserve ? 'the reserved host' : 'other hosts'} without a page`, async () => {
+		const { cloud, own, until, wait, haveMoved, pages } = await withReserve(method);
+		cloud.machine('n01').fail('hung', 20);
+		await until(haveMoved);
+		await wait(700);
+		assert.deepEqual(
+			[own.map(({ host }) => host === 'n04'), pages()],
+			[[usesReserve, usesReserve], []],
+		);
+	});
+
+for (const [method, full] of [
+	['reserved_host', ['n04']],
+	['rh_priority', ['n04']],
+	['auto_priority', ['n02', 'n03']],
+] as const)
+	test(`with ${method}, VMs come back although Masakari's first choice has no room`, async () => {
+		const story = await withReserve(method, ['auto-start', 'auto-evacuate']);
+		story.cloud.nova.fullHosts = new Set(full);
+		story.cloud.machine('n01').fail('hung', 20);
+		await story.until(story.haveMoved);
+		await story.wait(400);
+		assert.deepEqual(
+			[story.haveMoved(), story.copies(), story.eventsOf('evacuated-twice')],
+			[true, [1, 1], []],
+		);
+	});
+
+test('the death of the reserved host is told, and so is its return', async () => {
+	const { cloud, run, until, wait, eventsOf, pages } = await withReserve('reserved_host');
+	await wait(200);
+	assert.deepEqual(eventsOf('no-reserved-host'), []);
+	cloud.machine('n04').fail('hung', 220, 900);
+	await until(() => eventsOf('no-reserved-host').length === 1);
+	assert.match((await run(status)).text, /segment az1 has no reserved host that is up/);
+	await until(() => eventsOf('no-reserved-host').length === 2);
+	assert.doesNotMatch((await run(status)).text, /no reserved host/);
+	assert.deepEqual(pages(), []);
+});
+
+test('a reserved host that Nova has forced down does not count, and return leaves it disabled', async () => {
+	const { cloud, run, until, eventsOf, flagsOf } = await withReserve('reserved_host');
+	cloud.nova.editService('n04', { isForcedDown: true });
+	await until(() => eventsOf('no-reserved-host').length === 1);
+	assert.match((await run(returnHost, 'n04')).text, /n04 is a reserved host/);
+	assert.deepEqual(flagsOf('n04'), idleReserve);
+});
+
+test('return gives a reserved host back as one, although Masakari was notified of its failure', async () => {
+	const { cloud, run, until, wait, flagsOf } = await withReserve('reserved_host');
+	cloud.machine('n04').fail('hung', 20);
+	await wait(200);
+	await run(recover, 'n04 --yes --reason test');
+	await until(() => cloud.masakari.rows[0]?.status === 'failed');
+	assert.equal(flagsOf('n04').isReserved, false);
+	assert.match((await run(returnHost, 'n04 --power-on')).text, /n04 is a reserved host/);
+	assert.deepEqual(flagsOf('n04'), idleReserve);
+});
+
+test('return says that the repaired host is not protected, and how to make it the reserved host', async () => {
+	const { cloud, run, until, wait, haveMoved, flagsOf } = await withReserve('reserved_host');
+	cloud.machine('n01').fail('hung', 20);
+	await until(haveMoved);
+	await wait(200);
+	const { text } = await run(returnHost, 'n01 --power-on');
+	assert.match(
+		text,
+		/is not protected.*no reserved host.*--disable n01 .*--reserved True az1 n01/s,
+	);
+	cloud.engine.reserve('n01');
+	await wait(120);
+	assert.doesNotMatch((await run(status)).text, /no-reserved-host|return-waits/);
+	assert.deepEqual(flagsOf('n01'), idleReserve);
+});
+
+async function withUnmarkedVm(features: readonly Feature[] = []) {
+	const story = await startCloud({
+		features,
+		otherSettings: { room: { evacuate_all_instances: false } },
+		evacuatesAll: false,
+	});
+	const unmarked = Object.assign(beginWithUnmarkedVm(story.cloud, 'n01'), { name: 'scratch' });
+	story.cloud.machine('n01').fail('hung', 20);
+	return { ...story, unmarked };
+}
+
+for (const features of [[], ['auto-start', 'auto-evacuate']] as const)
+	test(`a VM without HA_Enabled gets a warning whose step works, and no page (${features})`, async () => {
+		const { run, wait, events, pages, unmarked } = await withUnmarkedVm(features);
+		await wait(1800);
+		const warnings = events.filter(({ text }) => text.includes('evacuation: scratch'));
+		assert.deepEqual([warnings.map(({ level }) => level), unmarked.host], [['warning'], 'n01']);
+		assert.match(warnings[0]?.text ?? '', /hostmonitor return n01 && hostmonitor restart-vms n01/);
+		assert.match(
+			(await run(returnHost, 'n01 --power-on')).text,
+			/can be evacuated if it fails\.$/m,
+		);
+		await wait(600);
+		await run(restartVms, 'n01 --yes');
+		await wait(300);
+		assert.deepEqual([unmarked.state, unmarked.copies.size, pages()], ['active', 1, []]);
+	});
+
+test('an unmarked VM that a quick reboot has stopped gets a warning, and a marked one later a page', async () => {
+	const { cloud, own, wait, until, events, pages } = await startCloud({
+		features: ['long-grace'],
+		fencing: 'none',
+		otherSettings: { room: { evacuate_all_instances: false } },
+	});
+	cloud.machine('n01').fail('hung', 20, 80);
+	await wait(1200);
+	const warnings = events.filter(({ code }) => code === 'vms-stopped');
+	assert.deepEqual([warnings.map(({ level }) => level), pages()], [['warning'], []]);
+	Object.assign(own[0] ?? assert.fail(), { isHaEnabled: true });
+	await until(() => pages().length > 0);
+});
+
+test('a marked VM that stays down beside an unmarked one still pages', async () => {
+	const { cloud, until, pages } = await withUnmarkedVm();
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	await until(() => pages().some(({ code }) => code === 'recovery-failed'));
+});
