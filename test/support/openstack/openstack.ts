@@ -46,9 +46,9 @@ import { type Installation, openSite, type Service, type Site } from './service.
 
 /** The hosts and segments of an OpenStack, and some of its timeouts. */
 interface OpenStackOptions {
-	/** Hosts of the segment `compute`, each with a nova-compute with the fake driver. */
+	/** Each has a nova-compute with the fake driver. They are in the segment `compute`, unless `segments` has them. */
 	readonly computes: readonly string[];
-	/** Further segments of Masakari. Their hosts never had a VM, and are down in Nova. */
+	/** Further segments of Masakari. Those of their hosts that are not `computes` never had a VM, and are down in Nova. */
 	readonly segments?: readonly SegmentSpec[];
 	/** Masakari's `wait_period_after_service_update`. Default: 10. */
 	readonly masakariWaitSeconds?: number;
@@ -57,6 +57,8 @@ interface OpenStackOptions {
 	/** Further options for the sections `DEFAULT`. */
 	readonly novaOptions?: Ini[string];
 	readonly masakariOptions?: Ini[string];
+	/** Options for Masakari's section `host_failure`. */
+	readonly hostFailureOptions?: Ini[string];
 	/** For each engine beside the first, the options in which it differs. */
 	readonly furtherEngines?: readonly Ini[string][];
 	/** Default: this machine's own packages, on a loopback address. */
@@ -223,7 +225,7 @@ async function startServices(
 		await settleAll([startDatabase(), prepareKeystone(site)]);
 		await settleAll([startKeystone(), startMasakari(brokerUp), prepareNova(site, novaOptions)]);
 	};
-	prepareMasakari(site, masakariWaitSeconds, options.masakariOptions);
+	prepareMasakari(site, masakariWaitSeconds, options.masakariOptions, options.hostFailureOptions);
 	const brokerUp = startBroker();
 	await settleAll([brokerUp, setUpDatabaseAndServices(brokerUp)]);
 
@@ -233,8 +235,13 @@ async function startServices(
 		computes.map((host) => start(`nova-compute-${host}`, createComputeService(site, host))),
 	);
 	await untilComputesUp(site, rest, computes);
-	await addDeadComputes(site, segments.flatMap(hostNamesOf));
-	for (const segment of [{ name: 'compute', hosts: computes }, ...segments]) {
+	const named = segments.flatMap(hostNamesOf);
+	await addDeadComputes(
+		site,
+		named.filter((host) => !computes.includes(host)),
+	);
+	const others = computes.filter((host) => !named.includes(host));
+	for (const segment of [{ name: 'compute', hosts: others }, ...segments]) {
 		if (segment.hosts.length > 0) await addSegment(site, rest, segment);
 	}
 	return writeCloudsYaml(site);

@@ -45,10 +45,11 @@ export function prepareMasakari(
 	site: Site,
 	masakariWaitSeconds: number,
 	options?: Ini[string],
+	hostFailure?: Ini[string],
 ): void {
 	const prefix = isInVenv(site) ? VENV : site.root;
 	cpSync(join(prefix, '/etc/masakari/api-paste.ini'), pasteFileOf(site));
-	writeMasakariConfig(site, masakariWaitSeconds, options);
+	writeMasakariConfig(site, masakariWaitSeconds, options, hostFailure);
 	if (isInVenv(site))
 		site.write('conf/masakari-uwsgi.ini', uwsgiConfig(site, 'masakari', uwsgiOptions(site)));
 	else if (site.root === '/') copyAndPatchPackage(site);
@@ -59,10 +60,11 @@ export function writeMasakariConfig(
 	site: Site,
 	masakariWaitSeconds: number,
 	options?: Ini[string],
+	host_failure: Ini[string] = { evacuate_all_instances: 'true' },
 ): void {
 	site.write(
 		'conf/masakari/masakari.conf',
-		iniText(masakariConfig(site, masakariWaitSeconds, options)),
+		iniText({ ...masakariConfig(site, masakariWaitSeconds, options), host_failure }),
 	);
 }
 
@@ -112,7 +114,6 @@ function masakariConfig(site: Site, masakariWaitSeconds: number, options?: Ini[s
 			graceful_shutdown_timeout: 3,
 			...options,
 		},
-		host_failure: { evacuate_all_instances: 'true' },
 		wsgi: { api_paste_config: pasteFileOf(site) },
 		database: databaseOptions(site, 'masakari'),
 		// SQLite, because Debian's package lacks what is needed to create these tables in another
@@ -219,11 +220,11 @@ export async function addSegment(
 	rest: AdminRequest,
 	segment: SegmentSpec,
 ): Promise<void> {
-	const { name, hosts, enabled = true } = segment;
-	const fields = { name, recovery_method: 'auto', service_type: 'COMPUTE' };
+	const { name, enabled = true, recoveryMethod = 'auto' } = segment;
+	const fields = { name, recovery_method: recoveryMethod, service_type: 'COMPUTE' };
 	const url = `${site.url('masakari')}/v1/segments`;
 	const id = textAt(await rest('POST', url, { segment: fields }), 'segment', 'uuid');
-	await insertHosts(site, id, hosts);
+	await insertHosts(site, id, segment);
 	// The API accepts `enabled` only in a newer microversion.
 	const disable = `update failover_segments set enabled = false where uuid = '${id}'`;
 	if (!enabled) await runSql(site, 'masakari', disable);
@@ -267,11 +268,11 @@ function normaliseHost(host: SegmentSpec['hosts'][number]) {
 	return typeof host === 'string' ? { name: host, onMaintenance: false } : host;
 }
 
-async function insertHosts(site: Site, segment: string, hosts: SegmentSpec['hosts']) {
+async function insertHosts(site: Site, segment: string, { hosts, reserved = [] }: SegmentSpec) {
 	if (hosts.length === 0) return;
 	const rows = hosts.map(normaliseHost).map(({ name, onMaintenance }) => {
 		const texts = [randomUUID(), name, segment].map((text) => `'${text}'`).join(', ');
-		return `(now() at time zone 'utc', ${texts}, 'COMPUTE', 'SSH', false, ${onMaintenance}, 0)`;
+		return `(now() at time zone 'utc', ${texts}, 'COMPUTE', 'SSH', ${reserved.includes(name)}, ${onMaintenance}, 0)`;
 	});
 	const columns =
 		'created_at, uuid, name, failover_segment_id, type, control_attributes, reserved, on_maintenance, deleted';

@@ -218,6 +218,13 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		tier: 'weekly',
 		...onRealNova('queues', 14, 1),
 	},
+	'forty-vms/methods': {
+		proves:
+			"Reserved hosts, VMs without `HA_Enabled` and Masakari's process monitor work as the manual says",
+		tier: 'release',
+		...onRealNova('methods', 14, 1),
+		part: { wholeIn: 'weekly', command: quick(onRealNova('methods', 14, 1).command) },
+	},
 	guests: {
 		proves:
 			"Real guests on libvirt and Ceph write again after their host's failure, and never twice",

@@ -5,6 +5,7 @@
 
 import type { VmList } from '#core/model/vm-list.ts';
 import type { NotFound } from '#test/support/clusters/until-found.ts';
+import type { SegmentSpec } from '#test/support/stand-in/masakari/state.ts';
 
 export const projects = ['shop', 'bank', 'school'] as const;
 export type Project = (typeof projects)[number];
@@ -24,6 +25,10 @@ export interface LabSetup {
 	readonly evacuatesVms?: true;
 	/** How many run hostmonitor in the real lab. Default: 1. */
 	readonly controllers?: 3;
+	/** Segments beside `compute`, in the real lab. Their reserved hosts are disabled in Nova. */
+	readonly segments?: readonly SegmentSpec[];
+	/** `evacuate_all_instances = false`, in the real lab. Only the VMs called `unmarked` then lack `HA_Enabled`. */
+	readonly evacuatesOnlyMarked?: true;
 }
 
 export const fortyVms: LabSetup = {
@@ -35,12 +40,17 @@ export const fortyVms: LabSetup = {
 };
 
 /** The grace period outlasts a quick boot, and Nova's `service_down_time`. */
-export const settingsOf = ({ masakariWaitSeconds, evacuatesVms }: LabSetup) => ({
+export const settingsOf = ({
+	masakariWaitSeconds,
+	evacuatesVms,
+	evacuatesOnlyMarked,
+}: LabSetup) => ({
 	masakari: { cloud: 'monitor', wait: `${masakariWaitSeconds}s` },
 	grace_period: '70s',
 	storm: { at_once: 100, per_hour: 100 },
 	[evacuatesVms ? 'evacuate_vms' : 'start_vms']: 'auto',
 	vm_disks: 'shared',
+	...(evacuatesOnlyMarked && { room: { evacuate_all_instances: false } }),
 });
 
 /** An owner makes these requests, apart from `resetState`, by which an administrator sets `ERROR`. */

@@ -35,6 +35,11 @@ async function addProjects({ rest, authUrl, issueToken }: OpenStack): Promise<Ma
 	return tokens;
 }
 
+export async function disableInNova({ rest, novaUrl }: OpenStack, host: string): Promise<void> {
+	const headers = { 'openstack-api-version': 'compute 2.11' };
+	await rest('PUT', `${novaUrl}/os-services/disable`, { host, binary: 'nova-compute' }, headers);
+}
+
 const closers: (() => Promise<void>)[] = [];
 after(async () => {
 	for (const close of closers.reverse()) await close();
@@ -47,17 +52,22 @@ const furtherEngines = Array.from({ length: Number(process.env['ENGINES'] ?? 1) 
 
 async function start(setup: LabSetup) {
 	const { sources, spares, masakariWaitSeconds, moveTimeoutSeconds, controllers = 1 } = setup;
+	const { segments = [] } = setup;
 	const computes = [...sources, ...spares];
 	const openstack = await startOpenStack({
 		computes,
 		masakariWaitSeconds,
 		furtherEngines,
+		segments,
+		hostFailureOptions: { evacuate_all_instances: `${!setup.evacuatesOnlyMarked}` },
 		hasDefaultNovaTimeouts: true,
 		novaOptions: { compute_driver: 'file_driver.FileDriver', allow_resize_to_same_host: 'true' },
 		// Nova's API has one worker, which Masakari would otherwise ask about each VM every second.
 		masakariOptions: { wait_period_after_evacuation: moveTimeoutSeconds, verify_interval: 4 },
 	});
 	closers.push(openstack.close);
+	for (const host of segments.flatMap(({ reserved = [] }) => reserved))
+		await disableInNova(openstack, host);
 	const [{ imageId }, tokens] = [await openNova(openstack), await addProjects(openstack)];
 	const settings = { ...settingsOf(setup), fencing: { mode: setup.fencing } };
 	const cloudsFile = setup.evacuatesVms

@@ -162,6 +162,8 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 				imageRef: imageId,
 				flavorRef: host,
 				networks: 'none',
+				...(setup.evacuatesOnlyMarked &&
+					name !== 'unmarked' && { metadata: { HA_Enabled: 'True' } }),
 			};
 			const hints = group && { 'os:scheduler_hints': { group } };
 			await rest('POST', `${novaUrl}/servers`, { server, ...hints }, asOwnerOf(project));

@@ -27,6 +27,9 @@ export interface SegmentSpec {
 	/** Default: true. */
 	readonly enabled?: boolean;
 	readonly hosts: readonly (string | { readonly name: string; readonly onMaintenance: boolean })[];
+	/** Only the real Masakari has these: another method than `auto`, and which of the hosts are reserved. */
+	readonly recoveryMethod?: 'reserved_host' | 'rh_priority' | 'auto_priority';
+	readonly reserved?: readonly string[];
 }
 
 /** The statuses of a notification. `error` is not final. */
