@@ -8,6 +8,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fromRoot } from '#cli/repository.ts';
+import { rejoinUntilAlive } from '#test/support/consul/agent.ts';
 import { untilSerfHealth } from '#test/support/consul/api.ts';
 import { runOnBroker } from '#test/support/openstack/backends.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
@@ -28,10 +29,10 @@ import { openRealCloud } from './real-cloud.ts';
 import { openLab, type RealLab } from './real-lab.ts';
 import { crashAsNovaChooses, createServerGroup } from './real-steps.ts';
 
-/** `s2` dies, and the agents of `s3` and `s4` are frozen. */
+/** `s2` dies. */
 const setup: LabSetup = {
 	sources: ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7'],
-	spares: ['s1', 's2', 's3', 's4'],
+	spares: ['s1', 's2'],
 	masakariWaitSeconds: 10,
 	moveTimeoutSeconds: 45,
 	fencing: 'power-off',
@@ -143,36 +144,23 @@ describe('after the death of a host', { concurrency: true }, () => {
 		await untilGuests(lab, 's1');
 	});
 
-	test('old gossip that revives a host during its evacuation, or while it waits for room, causes no alert', async () => {
+	test('gossip that revives a host during its evacuation, or while it waits for room, causes no alert', async () => {
 		const lab = await openHostWithVms('n5');
 		const { cloud, controller } = lab.real;
-		const untilHealth = (status: string, host = 'n5') =>
-			untilSerfHealth(controller.agent('storage').http, (nodes) => nodes.get(host) === status);
-		/** Until then the others gossip to a dead member, and remember it. Nothing shows when that ends. */
-		const untilForgottenByGossip = async (host: string) => {
-			await untilHealth('critical', host);
-			await sleep(50_000);
-		};
-		const reviveBy = async (frozen: string) => {
-			await untilForgottenByGossip('n5');
-			const revived = untilHealth('passing');
-			// It would exchange its view with a random member as it thaws, but most of them are dead in this suite.
-			const { http } = cloud.host(frozen).agent('storage');
-			const join = `${http}/v1/agent/join/${controller.agent('storage').address}`;
-			const joined = fetch(join, { method: 'PUT', signal: AbortSignal.timeout(30_000) });
-			// The request must be waiting, because the agent suspects the dead host within a second.
-			await sleep(500);
-			cloud.host(frozen).resume();
-			assert.ok((await joined).ok);
-			await revived;
-			await untilHealth('critical');
-		};
-		for (const frozen of ['s3', 's4']) cloud.host(frozen).pause();
-		await Promise.all(['s3', 's4'].map(untilForgottenByGossip));
+		const [agent, server] = [cloud.host('n5').agent('storage'), controller.agent('storage')];
+		const untilHealth = (status: string) =>
+			untilSerfHealth(server.http, (nodes) => nodes.get('n5') === status);
 		await lab.crash();
-		await reviveBy('s3');
-		await untilStatus(lab, 'failed');
-		await reviveBy('s4');
+		for (const status of ['error', 'failed'] as const) {
+			await untilStatus(lab, status);
+			// A thawed agent revives a host only by chance. This has the same effect, for about as long.
+			await agent.start();
+			await rejoinUntilAlive(agent, server);
+			await untilHealth('passing');
+			await sleep(5000);
+			await agent.kill();
+			await untilHealth('critical');
+		}
 		await lab.setRoom(['s1']);
 		await untilAllClear(lab);
 		assert.deepEqual(
