@@ -132,7 +132,7 @@ export function readingOf(
 		maintenance: new Set(maintenance),
 		servers: new Set(servers),
 		voterCount: servers.length,
-		liveVoters: new Map(servers.map((name) => [name, name])),
+		liveVoters: new Map(),
 		liveAddresses: new Set(aliveHosts),
 		nameCollisions: [],
 	};

@@ -20,6 +20,7 @@ import {
 	untilBooted,
 	untilGuests,
 	untilPageSays,
+	untilRecords,
 	untilState,
 	untilStatus,
 	withVms,
@@ -151,8 +152,9 @@ describe('after the death of a host', { concurrency: true }, () => {
 		const untilHealth = (status: string) =>
 			untilSerfHealth(server.http, (nodes) => nodes.get('n5') === status);
 		await lab.crash();
-		for (const status of ['error', 'failed'] as const) {
-			await untilStatus(lab, status);
+		const moments = [() => untilRecords(lab, 1, 'error'), () => untilStatus(lab, 'failed')];
+		for (const untilMoment of moments) {
+			await untilMoment();
 			// A thawed agent revives a host only by chance. This has the same effect, for about as long.
 			await agent.start();
 			await rejoinUntilAlive(agent, server);

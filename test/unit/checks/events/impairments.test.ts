@@ -13,11 +13,20 @@ import { finding } from '#checks/report/findings/findings.ts';
 import { plan } from '#core/decide/plan.ts';
 import { updateBmcFaults } from '#core/kv/store.ts';
 import type { BmcFault } from '#core/model/kv.ts';
+import type { World } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
 import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
 import { openCheckedCloud } from '#test/support/memory/checked-cloud.ts';
 import { putInKv, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';
 import { now, overrideOf, powerOffFencing } from '#test/support/memory/world.ts';
+
+/** The test worlds list no live voter. */
+function withLiveServers<W extends World>(world: W): W {
+	const hub = world.reads[world.settings.hub];
+	if (!hub?.ok) return world;
+	const liveVoters = new Map([...hub.servers].map((name) => [name, name]));
+	return { ...world, reads: { ...world.reads, [world.settings.hub]: { ...hub, liveVoters } } };
+}
 
 async function openCloud() {
 	const { sandbox, operator } = await openCheckedCloud({ fencing: powerOffFencing });
@@ -40,7 +49,7 @@ async function openCloud() {
 			})),
 		/** Returns what two controllers send in that time. Only the cycles of c1 find `ofCycle`. */
 		async eventsIn(minutes: number, ofCycle: Finding[] = []) {
-			const current = plan(await observe(sandbox.open()));
+			const current = plan(withLiveServers(await observe(sandbox.open())));
 			const sent: string[] = [];
 			for (const end = time + minutes * 60_000; time < end; time += 60_000) {
 				for (const self of ['c2', 'c1']) {
