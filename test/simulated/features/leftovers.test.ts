@@ -111,6 +111,7 @@ for (const networks of [['management', 'tenant', 'storage'], ['management'], ['s
 			pages().map(({ code }) => code),
 			['recovery-failed'],
 		);
+		assert.match(pages()[0]?.text ?? '', /hostmonitor is trying/);
 	});
 
 test('old gossip gives a host that is being fenced no second grace period', async () => {
