@@ -37,8 +37,8 @@ const backSummaries: Partial<Record<Code, string>> = {
 	'held-by-maintenance': 'The long maintenance has ended, or was renewed',
 	'nova-unreadable': 'Nova answers again',
 	'hub-unreadable': "This controller can use Consul's KV again",
-	'controller-cannot-notify': 'The controllers can notify Masakari again',
-	'network-unreadable': 'The controllers can query Consul on all networks again',
+	'controller-cannot-notify': 'The working controllers can notify Masakari again',
+	'network-unreadable': 'The working controllers can query Consul on all networks again',
 };
 
 const backOutlooks: Partial<Record<Code, string>> = {

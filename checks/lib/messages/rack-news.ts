@@ -1,7 +1,10 @@
 /** The good news about hosts that failed together, with the one command that returns them to service. */
 
 import { countText, type Message, shellQuote } from '#core/messages/text.ts';
+import type { VmList } from '#core/model/vm-list.ts';
 import { groupNamesText } from './groups.ts';
+import { sentences } from './parts.ts';
+import { vmOutcomeText, vmsRunText } from './vms.ts';
 
 /** A host that its recovery has left out of service. */
 export interface UnreturnedHost {
@@ -13,14 +16,27 @@ export interface UnreturnedHost {
 
 export interface ReturnFacts {
 	readonly unreturned: readonly UnreturnedHost[];
+	/** Somebody else has evacuated these hosts, which are still down, so no proof shows that they are off. */
+	readonly unreported: readonly string[];
 	readonly hasFencing: boolean;
+	/** The VMs of the hosts that are back. */
+	readonly vms: readonly (VmList | undefined)[];
 }
 
 /** A longer list of hosts gets a placeholder, because the message would be cut within its command. */
 const maxHostsLength = 700;
 
-/** Completes a text with the step that returns its hosts to service, if any needs that. */
-export function withReturnStep(text: string, { unreturned, hasFencing }: ReturnFacts): Message {
+/** Completes a text with what has become of the VMs, and with the step that returns hosts to service. */
+export function withReturnStep(
+	head: string,
+	{ unreturned, unreported, hasFencing, vms }: ReturnFacts,
+): Message {
+	const text = sentences(
+		head,
+		unreturned.length === 0 ? vmsRunText(vms) : vmOutcomeText(vms),
+		unreported.length > 0 &&
+			`Not fenced: ${groupNamesText(unreported)}. Make sure that each is off before any repair, or its old VMs corrupt their disks. Before it boots, purge its queue in RabbitMQ: \`hostmonitor return HOST --dry-run\` says how and why.`,
+	);
 	if (unreturned.length === 0) return { text, fix: null };
 	const names = unreturned.map(({ name }) => name).sort();
 	const isAnyDown = unreturned.some(({ isDown }) => isDown);

@@ -213,6 +213,10 @@ export const alertCodes: readonly Code[] = Object.keys(findingTraits)
 export const isAboutOldCopies = (code: string | null): boolean =>
 	code === 'host-blocked' || code === 'block-missing' || code === 'vms-run-twice';
 
+/** Whether this alarm says that VMs may run twice, on their old host or on a destination. */
+export const isAboutSecondGuests = (code: string | null): boolean =>
+	isAboutOldCopies(code) || code === 'evacuated-twice';
+
 /** Whether this alarm about a host says that its VMs run. It then cannot stand in for one about down VMs. */
 export const saysThatVmsRun = (code: string | null): boolean =>
 	code === 'left-alone' || code === 'held-by-heartbeat' || code === 'agent-dead';

@@ -37,7 +37,7 @@ test('a retry that works elsewhere gets no all-clear and no start while the firs
 	release();
 	await lab.setRoom(['s2']);
 	await untilPage(lab, 'evacuated-twice');
-	await untilPage(lab, 'recovery-failed');
+	await lab.until('the stop', async () => (await lab.readList())?.vms?.[0]?.state === 'stopped');
 	assert.deepEqual(await readGuests(lab), ['s1']);
 
 	await lab.request('db', 'reboot');

@@ -363,7 +363,7 @@ test('if not all flapping hosts can be counted, their event says "at least"', as
 test("a group's event and its all-clear list the hosts and share an id, and nothing stays in KV", async () => {
 	const { sent, queue } = await eventsOf([
 		[100, rackDead],
-		[1000, {}],
+		[4600, {}],
 	]);
 	const payloads = sent.map((event) => JSON.parse(eventInput(event, null).stdin));
 	assert.deepEqual(

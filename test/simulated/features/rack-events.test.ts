@@ -25,7 +25,7 @@ test('a rack that fails, is evacuated and is returned causes three events, which
 	);
 });
 
-test('a rack that is dark with its PDU gets no announcement, and one event says that its VMs run again', async () => {
+test('a rack that is dark with its PDU gets no announcement, and its all-clear says that its VMs run again', async () => {
 	const { cloud, until, wait, events } = await start();
 	const { power } = cloud;
 	power.bmcReading = (host) => (rack.includes(host) ? 'nothing' : 'on');
@@ -41,8 +41,9 @@ test('a rack that is dark with its PDU gets no announcement, and one event says 
 	await until(() => events.some(({ group }) => group?.ends));
 	assert.deepEqual(
 		events.map(({ level, announced }) => announced ?? level),
-		['critical', 'info', 'info'],
+		['critical', 'info'],
 	);
+	assert.match(events[1]?.text ?? '', /No VM is down.* hostmonitor has started 4 VMs/);
 });
 
 test('two alerts about one outage share their all-clear', async () => {

@@ -4,8 +4,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { rack, silenceBmcs } from './failed-rack.ts';
 import { startCloud } from './operated-cloud.ts';
 
 /** The agents of n01 leave, and its kernel goes on answering. */
@@ -85,8 +87,11 @@ test('acknowledge says that it stops evacuate_vms', async () => {
 	assert.match((await run(acknowledge, 'n01')).text, /evacuate_vms then stops trying/);
 });
 
-test('evacuations that overlap page at once, and at most once more', async () => {
-	const { cloud, own, until, wait, pages } = await startCloud({ vmCount: 3, hostCount: 8 });
+test('evacuations that overlap page at once and once more, and their all-clear says to check the disks', async () => {
+	const { cloud, own, run, until, wait, events, pages } = await startCloud({
+		vmCount: 3,
+		hostCount: 8,
+	});
 	cloud.nova.moveSeconds = 40;
 	cloud.machine('n01').fail('off', 20);
 	await until(() => cloud.nova.evacuations.length === 3);
@@ -95,8 +100,65 @@ test('evacuations that overlap page at once, and at most once more', async () =>
 		evacuate(cloud.nova, vm, 'admin');
 	}
 	await wait(900);
-	const count = pages().filter(({ code }) => code === 'evacuated-twice').length;
-	assert.ok(count === 1 || count === 2, `${count}`);
+	assert.deepEqual(
+		pages().map(({ code }) => code),
+		['evacuated-twice', 'evacuated-twice'],
+	);
+	for (const vm of own)
+		for (const host of vm.copies.keys()) if (host !== vm.host) vm.copies.delete(host);
+	await run(acknowledge, 'n01');
+	await run(restartVms, 'n01');
+	await wait(300);
+	assert.equal(pages().length, 2, 'the operator was at work');
+	assert.match(events.at(-1)?.text ?? '', /check their disks/);
+});
+
+test('hosts that have rebooted in batches during a pause share one page, and one all-clear', async () => {
+	const { cloud, run, wait, events } = await startCloud({ hostCount: 8 });
+	await run(pause, '--reason kernel');
+	for (const batch of [cloud.hosts.slice(0, 3), cloud.hosts.slice(3, 6)]) {
+		for (const host of batch) cloud.machine(host).shutDown('booting');
+		await wait(400);
+	}
+	await run(resume);
+	await wait(400);
+	await run(restartVms, '--all');
+	await wait(1200);
+	assert.deepEqual(
+		events.map(({ level, group }) => `${level} ${group?.count}`),
+		['critical 6', 'info 6'],
+	);
+	assert.match(events[1]?.text ?? '', /No VM is down/);
+});
+
+test('hosts that have had their own page get no second one when another joins them', async () => {
+	const { cloud, wait, pages } = await startCloud({
+		hostCount: 8,
+		fencing: 'none',
+		features: ['long-grace'],
+	});
+	for (const host of ['n01', 'n02', 'n03']) {
+		cloud.machine(host).fail('hung', cloud.time.seconds + 20, cloud.time.seconds + 80);
+		await wait(900);
+	}
+	assert.deepEqual(
+		pages().map(({ host, code }) => `${host} ${code}`),
+		['n01 vms-stopped', 'n02 vms-stopped', 'n03 vms-stopped'],
+	);
+});
+
+test('a held rack that an operator has evacuated gets one all-clear, which says to keep it off', async () => {
+	const { cloud, until, wait, events } = await startCloud({ hostCount: 9 });
+	silenceBmcs(cloud);
+	for (const host of rack) cloud.networks.cut(host, 20, Infinity);
+	await until(() => events.length > 0);
+	await wait(120);
+	for (const vm of rack.flatMap((host) => cloud.nova.vmsOn(host)))
+		evacuate(cloud.nova, vm, 'admin');
+	await wait(1200);
+	const news = events.filter(({ level }) => level === 'info');
+	assert.equal(news.length, 1);
+	assert.match(news[0]?.text ?? '', /Not fenced: n01, n02, n03. Make sure that each is off/);
 });
 
 test('a host that was powered off again gets a mail once its evacuation is over', async () => {

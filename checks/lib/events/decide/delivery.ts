@@ -5,8 +5,6 @@
  */
 
 import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
-import { type Finding, levels } from '../../model/finding.ts';
-import { finding } from '../../report/findings/findings.ts';
 import { eventLimits, severityRank } from './outbox-limits.ts';
 
 /**
@@ -50,18 +48,3 @@ export function eventAfterTry(event: QueuedEvent, error: string | null, now: num
 	const delayMs = Math.min(maxRetryMs, firstRetryMs * 2 ** (event.tries - 1));
 	return { ...event, state, error, next_try: now + delayMs };
 }
-
-/** Reports events whose delivery failed. For a test event, the command itself shows the error. */
-export const unsentEventFindings = (queue: EventQueue): Finding[] =>
-	queue.flatMap(({ id, kind, sender: controller, error, state }) =>
-		error === null || kind === 'test'
-			? []
-			: [
-					finding('event-unsent', levels.warning, {
-						id,
-						controller,
-						error,
-						lost: state === 'lost',
-					}),
-				],
-	);

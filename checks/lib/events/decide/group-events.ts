@@ -70,11 +70,10 @@ export function withAlarmsTiedToOutages(queue: EventQueue): EventQueue {
  * running hosts does not say that one of them is unreachable.
  */
 function wasAlreadyAnnounced(
-	{ kind, level, code, group, is_provisional }: GroupEvent,
+	{ kind, level, code, group }: GroupEvent,
 	trigger: EventTrigger,
 ): boolean {
 	if (kind !== trigger.kind || (code === 'left-alone' && trigger.code !== code)) return false;
-	if (is_provisional && trigger.keepsPromise) return false;
 	// An event without a code replaces all those of its kind for which the queue had no space.
 	if (kind !== 'host-waits')
 		return level === trigger.level && (code === null || code === trigger.code);
@@ -163,8 +162,7 @@ export function progressOfGroup(
 	if (kind !== 'host-waits') {
 		// Blocked hosts are to be rebooted. Their event outlasts that, as that of a single host does.
 		if (!observation.hosts || code === 'host-blocked') return null;
-		// Such an event covers its hosts for as long as they have their trigger. Its all-clear comes
-		// from `lapsed-alarms.ts`.
+		// Such an event covers its hosts for as long as they have their trigger. `all-clears.ts` ends it.
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
 		);

@@ -1,6 +1,5 @@
 /** Says all that the event queue needs to know about a host, so that no all-clear is sent too early. */
 
-import type { EpochMs } from '#core/base/time.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { isUpInCatalog } from '#core/decide/host/signs-of-life.ts';
 import { phaseOf, returnedAt } from '#core/decide/host/state.ts';
@@ -11,10 +10,9 @@ import { isUpNowhere } from '#core/model/health.ts';
 import { proofSourceOf } from '#core/model/incident.ts';
 import { addressIn } from '#core/model/snapshot.ts';
 import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
-import { downVmsOf, movedVmsOf } from '#core/model/vm-list.ts';
+import { downVmsOf, movedVmsOf, type VmList } from '#core/model/vm-list.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
 import type { UnreturnedHost } from '../../messages/rack-news.ts';
-import { otherDamageText } from '../../messages/vms.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
 import { isEmptyHost } from '../../outage/empty-hosts.ts';
 import { isReported, stageOf } from '../../outage/stage.ts';
@@ -52,16 +50,14 @@ export interface HostSummary {
 	readonly isEmpty: boolean;
 	/** Its VMs need an operator, also if the event about that is not due yet. */
 	readonly hasAlarm: boolean;
-	/** `evacuate_vms` no longer works on its VMs that are down, and no trigger says so. */
+	/** `evacuate_vms` no longer works on its VMs that are down. */
 	readonly hasAbandonedVms: boolean;
 	/** An obstacle has ended the announcement of its fencing, or allows none. */
 	readonly isFencingCalledOff: boolean;
-	/** When the last outage of its VMs began. */
-	readonly outageAt: EpochMs | undefined;
+	/** The VMs of its last outage. */
+	readonly vms: VmList | undefined;
 	/** Set if a recovery has left it out of service, which each of its all-clears must say. */
 	readonly unreturned: UnreturnedHost | undefined;
-	/** Names the VMs that its outage has harmed, and that its all-clear must mention. */
-	readonly damageText: string;
 }
 
 /** What one cycle has found about all hosts. */
@@ -157,8 +153,7 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 		hasAlarm,
 		hasAbandonedVms: hasAbandonedVms(host, world),
 		isFencingCalledOff: !!holdEnd?.obstacle && !holdEnd.isAnnounced,
-		outageAt: list?.at,
+		vms: list,
 		unreturned: unreturnedHostOf(host, world),
-		damageText: otherDamageText([list]),
 	};
 }

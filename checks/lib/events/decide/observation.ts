@@ -46,5 +46,9 @@ export function progressOf(host: string, code: string | null, hosts: ObservedHos
 
 export const returnFactsOf = (names: readonly string[], hosts: ObservedHosts): ReturnFacts => ({
 	unreturned: names.flatMap((host) => hosts.summaryOf(host).unreturned ?? []),
+	unreported: names.filter(
+		(host) => !hosts.summaryOf(host).isUp && !hosts.summaryOf(host).unreturned,
+	),
 	hasFencing: hosts.hasFencing,
+	vms: names.map(hosts.summaryOf).flatMap(({ isUp, vms }) => (isUp ? [vms] : [])),
 });

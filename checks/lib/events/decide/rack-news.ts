@@ -8,13 +8,7 @@ import { timersMs } from '#core/model/timers.ts';
 import { rackBackMessage, rackEvacuatedMessage } from '../../messages/rack-news.ts';
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
 import { eventAfterTry } from './delivery.ts';
-import {
-	coversAny,
-	hostsOfEvent,
-	isOpenGroupEvent,
-	isOpenOutage,
-	outageIdOf,
-} from './group-events.ts';
+import { hostsOfEvent, isOpenOutage } from './group-events.ts';
 import type { HostProgress } from './host-summary.ts';
 import { type ObservedHosts, returnFactsOf } from './observation.ts';
 import {
@@ -24,15 +18,14 @@ import {
 	maxHostsWithOwnVmEvents,
 } from './trigger.ts';
 
-/** The queue has room for an event of each host of a rack, but not of a whole cloud. */
-const maxWaitingHosts = 48;
-
 /** The hosts whose good news of one kind share an event. */
 interface Rack {
 	readonly id: string;
 	readonly hosts: readonly string[];
-	/** The all-clear of their alarm has just named the hosts that were evacuated. */
-	readonly hasAllClear?: boolean;
+	/** They share an open alarm. */
+	readonly hasAlarm: boolean;
+	/** The all-clear of their alarm has just said the same. */
+	readonly hasAllClear: boolean;
 }
 
 /**
@@ -41,45 +34,21 @@ interface Rack {
  * hosts: one for the evacuation, and one for the return.
  */
 export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): Rack | null {
-	const { kind, host, level, failedWith, commonMessage } = trigger;
-	if (!(failedWith || commonMessage) || host === null || level !== 'info') return null;
+	const { kind, host, level, failedWith } = trigger;
+	if (!failedWith || host === null || level !== 'info') return null;
 	if (queue.some(({ id, state }) => state !== 'young' && id === keyOfTrigger(trigger))) return null;
 	// Receivers end the alarm about one host only on an event about that host.
 	if (
 		queue.some((event) => event.host === host && event.level !== 'info' && event.state !== 'young')
 	)
 		return null;
-	// The first host can be evacuated before the others have an incident, so their alarm comes first.
-	const common = queue.filter(
-		(event) => (kind === 'host-recovered' || commonMessage) && hostsOfEvent(event).includes(host),
-	);
-	const alarm = common.find((event) => isOpenOutage(event) && event.code !== 'left-alone');
-	const allClear = common.find(
+	const hosts = failedWith().toSorted();
+	if (hosts.length <= maxHostsWithOwnVmEvents) return null;
+	const common = queue.filter((event) => event.group && hostsOfEvent(event).includes(host));
+	const hasAllClear = common.some(
 		({ level, group, at }) => level === 'info' && group?.ends && now - at < followUpDelayMs,
 	);
-	const event = alarm ?? allClear;
-	const hosts = event ? hostsOfEvent(event) : (failedWith?.() ?? []);
-	if (hosts.length <= maxHostsWithOwnVmEvents) return null;
-	return {
-		id: `${kind}:${event ? outageIdOf(event) : hosts[0]}`,
-		hosts,
-		hasAllClear: !alarm && !!allClear,
-	};
-}
-
-/** Splits good news about some hosts of an open outage by host, so that it can wait for the others. */
-export function splitDuringOutage(
-	trigger: EventTrigger,
-	queue: EventQueue,
-	now: number,
-): EventTrigger[] {
-	const { hosts = [], narrowTo } = trigger.group ?? {};
-	if (trigger.level !== 'info' || !narrowTo || hosts.length > maxWaitingHosts) return [trigger];
-	const singles = hosts.flatMap((host) => narrowTo([host]));
-	const isKnown = queue.some(
-		(event) => event.level === 'info' && isOpenGroupEvent(event) && coversAny(event, trigger),
-	);
-	return !isKnown && singles.every((one) => rackOf(one, queue, now)) ? singles : [trigger];
+	return { id: `${kind}:${hosts[0]}`, hosts, hasAlarm: common.some(isOpenOutage), hasAllClear };
 }
 
 /** A host's event that waits for the rest of its rack. */
@@ -90,7 +59,7 @@ interface Waiting {
 
 /** Whether no further host of the rack is expected soon. No event waits for longer than a boot. */
 function isComplete(
-	{ hosts }: Rack,
+	{ hosts, hasAlarm }: Rack,
 	waiting: readonly Waiting[],
 	observed: ObservedHosts,
 	now: number,
@@ -99,13 +68,15 @@ function isComplete(
 	if (Math.max(...agesMs) >= timersMs.boot) return true;
 	const missing = hosts.filter((host) => !waiting.some(({ event }) => event.host === host));
 	const progress = missing.map((host) => observed.summaryOf(host).progress);
+	// The all-clear of their alarm will say the same, unless a host that waits for an operator holds it up.
+	if (hasAlarm && !progress.includes('failed')) return false;
 	// A host that is still down may be booting. But its evacuation may wait for an operator.
 	const awaited: readonly HostProgress[] =
 		waiting[0]?.event.kind === 'host-back'
 			? ['unsettled', 'returning', 'evacuated', 'failed']
 			: ['unsettled', 'returning'];
 	const isExpected = awaited.some((one) => progress.includes(one));
-	// This leaves time for the all-clear of their alarm, or for a `return` that is running.
+	// This leaves time for a `return` that is running.
 	return !isExpected && Math.min(...agesMs) >= followUpDelayMs;
 }
 
@@ -135,14 +106,13 @@ export function withRackNewsMerged(
 	const added: QueuedEvent[] = [];
 	for (const { rack, waiting } of racks.values()) {
 		if (!rack.hasAllClear && !isComplete(rack, waiting, observed, now)) continue;
-		const isTold = rack.hasAllClear && !waiting[0]?.trigger.commonMessage;
-		const isAlone = waiting.length === 1 && !isTold;
+		const isAlone = waiting.length === 1 && !rack.hasAllClear;
 		for (const { event, trigger } of waiting)
 			replaced.set(
 				event,
 				isAlone ? { ...create(trigger), state: 'due' } : eventAfterTry(event, null, now),
 			);
-		if (!isAlone && !isTold)
+		if (!isAlone && !rack.hasAllClear)
 			added.push({ ...create(commonTrigger(waiting, observed)), state: 'due', ongoing: null });
 	}
 	return [...queue.map((event) => replaced.get(event) ?? event), ...added];
@@ -150,16 +120,15 @@ export function withRackNewsMerged(
 
 function commonTrigger(waiting: readonly Waiting[], observed: ObservedHosts): EventTrigger {
 	const hosts = waiting.flatMap(({ event }) => event.host ?? []).sort();
-	const { kind = 'host-back', commonMessage } = waiting[0]?.trigger ?? {};
+	const kind = waiting[0]?.trigger.kind ?? 'host-back';
 	const messageOf = kind === 'host-back' ? rackBackMessage : rackEvacuatedMessage;
-	const message = commonMessage?.(hosts) ?? messageOf(hosts, returnFactsOf(hosts, observed));
 	return {
 		kind,
 		about: ['group', hosts[0] ?? ''],
 		level: 'info',
 		code: null,
 		host: null,
-		...message,
+		...messageOf(hosts, returnFactsOf(hosts, observed)),
 		group: { hosts },
 	};
 }

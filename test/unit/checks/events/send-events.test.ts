@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { outboxCodec } from '#checks/events/codecs/outbox.ts';
-import { unsentEventFindings } from '#checks/events/decide/delivery.ts';
 import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
 import type { EventObservation } from '#checks/events/decide/observation.ts';
 import { eventLimits } from '#checks/events/decide/outbox-limits.ts';
@@ -11,6 +10,7 @@ import { readEventVms } from '#checks/events/event-vms.ts';
 import { queueAndSendEvents, type UpdateQueue } from '#checks/events/send-events.ts';
 import { parseOutbox } from '#checks/events/stored-outbox.ts';
 import type { QueuedEvent } from '#checks/model/event.ts';
+import { unsentEventFindings } from '#checks/report/findings/pipeline/unsent-events.ts';
 import type { Incident } from '#core/model/incident.ts';
 import {
 	healthyExcept,
@@ -162,7 +162,7 @@ test('an outage is sent once however long it lasts, then its end, then the next 
 	await runFor(3600, held);
 	await runFor(20, {});
 	await runFor(20, held);
-	assert.deepEqual(await runFor(700, {}), [], 'nothing stays in KV');
+	assert.deepEqual(await runFor(4300, {}), [], 'nothing stays in KV');
 	assert.deepEqual(
 		tried.filter(({ host }) => host === 'n1').map(({ kind }) => kind),
 		['host-waits', 'host-back', 'host-waits', 'host-back'],

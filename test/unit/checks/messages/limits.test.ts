@@ -61,7 +61,7 @@ for (const [kind, alerts] of [
 
 test('an event that has no parts has at most 70 words', () => {
 	for (const { text } of [
-		eventMessages.hostBack('n1', { needsReturn: true, returnsHosts: true }),
+		eventMessages.hostBack('n1', { needsReturn: true, returnsHosts: true, vms: undefined }),
 		groupEndMessage({ back: ['n1'], evacuated: ['n2'], excluded: ['n3'] }),
 		overflowMessage('host-waits', ['n1', 'n2']),
 	])

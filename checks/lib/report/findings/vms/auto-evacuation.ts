@@ -60,15 +60,12 @@ export function autoEvacuationState(
 	return mayHelp || (last?.requests && !isHeldByOperator) ? 'stopped' : undefined;
 }
 
-/**
- * Whether `evacuate_vms` has left a host's VMs without reaching the state `stopped`, which has its own
- * alert. That happens if the host boots, the proof is refuted before any request, or the setting is removed.
- */
+/** Whether `evacuate_vms` has left VMs of the host down: it has stopped, the host has booted, or the setting is gone. */
 export function hasAbandonedVms(host: string, world: World): boolean {
 	const [facts, list] = [evaluateHost(host, world), vmListOf(host, world.stored)];
 	const { incident } = facts;
 	if (!list || operatorsObjection(facts, world)) return false;
-	if (incident && autoEvacuationState(host, incident, world)) return false;
+	if (incident && autoEvacuationState(host, incident, world) === 'trying') return false;
 	// Until Nova has been read after the host's boot and its return to service, the list is out of date.
 	const { served_at = 0 } = recoveryOf(host, list, world.stored)?.record ?? {};
 	const isUnread = list.back_at && world.now - Math.max(list.back_at, served_at) < confirmationMs;

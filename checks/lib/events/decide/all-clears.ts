@@ -1,14 +1,14 @@
 /**
- * Gives an all-clear to each alarm that has had none. An alarm leaves the queue ten minutes after its
- * trigger has ended, so that the same trouble can alert again. But a maintenance, a pause or an
- * acknowledgement ends the trigger too, and the repair may come days later. So such an alarm leaves
- * a record in the queue, which is never sent, and which becomes an all-clear once its hosts are well.
+ * Gives each alarm one all-clear, as soon as its hosts are well, unless other good news has ended it.
+ * An alarm leaves the queue ten minutes after its trigger has ended, so that the same trouble can alert
+ * again. But a maintenance, a pause or an acknowledgement ends the trigger too, and the repair may come
+ * days later. So such an alarm leaves a record in the queue, which is never sent.
  */
 
 import { eventMessages } from '../../messages/events.ts';
 import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
 import { isAboutOldCopies } from '../../model/finding-traits.ts';
-import { allClearOfHost, hostBackTrigger } from './event-triggers.ts';
+import { allClearOfHost } from './good-news.ts';
 import { groupAllClear, hostsOfTrigger } from './group-events.ts';
 import { type EventObservation, hostsToJudge, progressOf } from './observation.ts';
 import type { EventTrigger } from './trigger.ts';
@@ -41,7 +41,11 @@ function recordOf({ parts, announced, recovers_at, ...alarm }: QueuedEvent): Que
 	};
 }
 
-function allClearOf(record: QueuedEvent, observation: EventObservation): EventTrigger | null {
+function allClearOf(
+	record: QueuedEvent,
+	hasLapsed: boolean,
+	observation: EventObservation,
+): EventTrigger | null {
 	const { host, group, code, at } = record;
 	const observed = hostsToJudge(record, observation);
 	const hosts = group?.hosts ?? [host ?? ''];
@@ -51,27 +55,22 @@ function allClearOf(record: QueuedEvent, observation: EventObservation): EventTr
 	if (!observed || hasAlarm) return null;
 	if (host === null) return groupAllClear(group?.ends ?? record.id, code, hosts, observed);
 	const [summary, progress] = [observed.summaryOf(host), progressOf(host, code, observed)];
-	if (progress === 'removed')
-		return { ...hostBackTrigger(host, at), ...eventMessages.hostRemoved(host) };
-	// The alarm has come after `host-recovered`, or its VMs were deleted or migrated. A host with old copies
-	// may only be cut off again.
+	const back = allClearOfHost(host, at, code, observed);
+	if (progress === 'removed') return { ...back, ...eventMessages.hostRemoved(host) };
+	// No `host-recovered` has followed: it came before the alarm, or the VMs were deleted or migrated. A host
+	// with old copies may only be cut off again.
 	const hasNoVms = summary.isFailed && summary.isEmpty && !summary.hasAlarm;
 	const isOver = progress === 'evacuated' || (hasNoVms && record.level === 'critical');
-	if (isOver && !isAboutOldCopies(code))
-		return {
-			...hostBackTrigger(host, at),
-			kind: 'host-recovered',
-			...eventMessages.hostIsEmpty(host),
-		};
-	const isBack = progress === 'back' && summary.isHealthy;
-	return isBack ? allClearOfHost(host, at, code, observed) : null;
+	if (hasLapsed && isOver && !isAboutOldCopies(code))
+		return { ...back, kind: 'host-recovered', ...eventMessages.hostIsEmpty(host) };
+	return summary.isHealthy && !summary.hasAlarm && progress !== 'unsettled' ? back : null;
 }
 
 /**
  * Returns the records that stay, and the all-clears that are due. `before` and `after` are the other
  * events about hosts, before and after this cycle.
  */
-export function decideLapsedAlarms(
+export function decideAllClears(
 	stored: EventQueue,
 	[before, after]: readonly [EventQueue, EventQueue],
 	observation: EventObservation,
@@ -85,15 +84,17 @@ export function decideLapsedAlarms(
 		goodNews.filter((news) =>
 			group ? news.group?.ends === group.ends : news.host === host && news.at >= at,
 		);
-	const byAge = [...stored, ...lapsed.map(recordOf)].sort((a, b) => a.at - b.at);
-	const records = [...new Map(byAge.map((record) => [record.id, record])).values()]
+	const newest = (some: EventQueue) => [
+		...new Map(some.toSorted((a, b) => a.at - b.at).map((one) => [one.id, one])).values(),
+	];
+	const records = newest([...stored, ...lapsed.map(recordOf)])
 		.filter((record) =>
 			newsAbout(record).every(({ state }) => state === 'young' || state === 'due'),
 		)
 		.filter(({ seen_at }) => Math.abs(now - seen_at) < recordLifetimeMs)
 		.slice(-maxRecords);
-	const allClears = records.flatMap((record) =>
-		newsAbout(record).length > 0 ? [] : (allClearOf(record, observation) ?? []),
-	);
+	const allClears = newest([...records, ...after.filter(needsAllClear).map(recordOf)])
+		.filter((record) => newsAbout(record).length === 0)
+		.flatMap((record) => allClearOf(record, records.includes(record), observation) ?? []);
 	return { records, allClears };
 }

@@ -1,0 +1,167 @@
+/** The triggers of good news: a host has been evacuated, or is up again. */
+
+import type { Plan } from '#core/decide/plan.ts';
+import { withRefences } from '#core/decide/recovery/early-return.ts';
+import { lastClosedIncident } from '#core/decide/recovery/return-to-service.ts';
+import {
+	type ClosedIncident,
+	failureTimeMs,
+	hostOfRecord,
+	type Incident,
+	stillSendsHeartbeats,
+} from '#core/model/incident.ts';
+import {
+	isAcknowledged,
+	mayHaveDownVms,
+	mayHaveHarmedVms,
+	recoveryOf,
+	vmListOf,
+	vmLists,
+} from '#core/model/stored-vm-lists.ts';
+import { timersMs } from '#core/model/timers.ts';
+import { mayStopMovedVm, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
+import type { World } from '#core/model/world.ts';
+import { eventMessages } from '../../messages/events.ts';
+import { unservedVmsText } from '../../messages/lost-network.ts';
+import { reworded, sentences } from '../../messages/parts.ts';
+import { recoveredWording, wasPoweredOff } from '../../messages/recovery-summary.ts';
+import { otherDamageText, vmOutcomeText } from '../../messages/vms.ts';
+import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
+import { hostsFailedWith } from '../../outage/failed-together.ts';
+import { haveVmsMoved, recordedStageOf } from '../../outage/stage.ts';
+import { finding } from '../../report/findings/findings.ts';
+import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
+import { isFailed, oldCopiesWaitMs } from './host-summary.ts';
+import type { ObservedHosts } from './observation.ts';
+import { type EventTrigger, maxEventAgeMs, triggerOf } from './trigger.ts';
+
+/** What one cycle has found. */
+interface Cycle {
+	readonly plan: Plan;
+	readonly findings: readonly Finding[];
+	readonly unserved: readonly UnservedVm[];
+	readonly hosts: ObservedHosts;
+}
+
+/**
+ * The event waits for VMs that have not served since they moved: their destination has the alert. Later
+ * trouble is only mentioned, because an event that was sent would be sent again after such a wait.
+ */
+function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): EventTrigger[] {
+	const [{ world }, { unserved }] = [cycle.plan, cycle];
+	const { stored } = world;
+	const { name, uuid = null, vms = null, opened_at, attempt } = incident;
+	const stage = recordedStageOf(host, incident, world);
+	if (stage.reason === 'by-others' && !vms) return [];
+	if (!haveVmsMoved(stage) || stillSendsHeartbeats(incident)) return [];
+	const list = vmListOf(host, stored);
+	// The incident's count can be ahead of the list, which alone shows whether Masakari may stop a VM again.
+	if ((!vms || (list?.at ?? 0) <= opened_at) && mayHaveDownVms(host, stored)) return [];
+	// After the end of our notification, another one can move a VM, and then stop it. Such a VM arrives
+	// locked, and is watched for a while.
+	if (stage.reason === 'after-failure' && mayStopMovedVm(list, world.now)) return [];
+	const found = finding('host-reported', levels.warning, { name, uuid, status: 'finished', vms });
+	const recovery = withRefences(host, incident, stored);
+	const wasMigrated = !!list && list.at <= opened_at && movedVmsOf(list).length > 0 && !list.moves;
+	const wording = recoveredWording(recovery, { wasMigrated });
+	const harm = sentences(
+		unservedVmsText(unserved.filter(({ source }) => source === host)),
+		otherDamageText([list]),
+	);
+	const evidence = sentences(harm, wording.evidence);
+	const worded = reworded(found, { ...wording, evidence });
+	const trigger = triggerOf('host-recovered', [host, opened_at], worded);
+	const outcome = {
+		wasPoweredOff: wasPoweredOff(recovery),
+		failedAtMs: failureTimeMs(incident),
+		actor: attempt.controller,
+		// A common event would not name the harmed VMs.
+		...(!harm && { failedWith: () => hostsFailedWith(host, stored) }),
+	};
+	return [{ ...trigger, ...outcome, host, level: 'info' }];
+}
+
+/** Ends the alert about a host whose VMs somebody else has brought back. */
+function evacuatedByOthersTriggers(findings: readonly Finding[], { stored, now }: World) {
+	return findings.flatMap((found): EventTrigger[] => {
+		const host = found.host ?? '';
+		const list = vmListOf(host, stored);
+		if (!('by_others' in found.why) || !list || mayStopMovedVm(list, now)) return [];
+		const failedWith = () => hostsFailedWith(host, stored);
+		return [{ ...triggerOf('host-recovered', [host, list.at], found), level: 'info', failedWith }];
+	});
+}
+
+/** Returns the all-clear for the host's outage or alarm that began at `since`. `code` is the alarm's. */
+export function allClearOfHost(
+	host: string,
+	since: number,
+	code: string | null,
+	{ summaryOf, returnsHosts }: ObservedHosts,
+): EventTrigger {
+	const { unreturned, vms } = summaryOf(host);
+	const needsReturn = unreturned !== undefined;
+	const message =
+		code === 'left-alone' && !needsReturn
+			? eventMessages.networkBack(host)
+			: eventMessages.hostBack(host, { needsReturn, returnsHosts, vms });
+	return { kind: 'host-back', about: [host, since], level: 'info', code: null, host, ...message };
+}
+
+/** The list of a host's VMs dates its last outage, but is deleted some time after the host's return. */
+function mayHaveFailedSince(host: string, record: ClosedIncident, { stored, now }: World): boolean {
+	const [list, { closed_at, status_at = 0 }] = [vmListOf(host, stored), record];
+	if (list) return list.at > closed_at;
+	return now - Math.max(closed_at, status_at) >= timersMs.lastPowerStateSync;
+}
+
+/** Returns the trigger for the return of a host that has had an incident. */
+function backTriggers(host: string, record: ClosedIncident, { plan, findings, hosts }: Cycle) {
+	const [{ world }, { name, state, opened_at, attempt }] = [plan, record];
+	if (world.stored.annotations.forgotten[host]) return [];
+	const back = allClearOfHost(host, opened_at, null, hosts);
+	const stopped = findings.find(
+		({ code, why: facts }) => code === 'vms-stopped' && facts.name === name && !facts.stopped,
+	);
+	const trigger =
+		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
+	if (trigger.level !== 'critical' && mayHaveHarmedVms(host, world.stored)) return [];
+	const minDurationMs = oldCopiesWaitMs(host, world);
+	const failedWith = () => hostsFailedWith(host, world.stored);
+	return [{ ...trigger, minDurationMs, failedWith, host, actor: attempt.controller }];
+}
+
+/** Tells of a host that is back if hostmonitor has started its VMs, or if some are harmed without an alarm. */
+function vmNewsTriggers(host: string, list: VmList, { plan, hosts }: Cycle): EventTrigger[] {
+	const [{ stored }, { at, back_at, running_at }] = [plan.world, list];
+	if (back_at === undefined || running_at === undefined || !vmOutcomeText([list])) return [];
+	if (strayGuestsOf(list).length > 0 || isAcknowledged(host, list, stored)) return [];
+	// The event about the end of its incident has waited for these VMs.
+	const closedAt = recoveryOf(host, list, stored)?.record.closed_at ?? -Infinity;
+	if (running_at - closedAt <= maxEventAgeMs) return [];
+	const news = { about: [host, at, 'vms-run'], failedWith: () => hostsFailedWith(host, stored) };
+	return [{ ...allClearOfHost(host, at, null, hosts), ...news, isVmNews: true }];
+}
+
+export function goodNewsTriggers(cycle: Cycle): EventTrigger[] {
+	const { plan, findings, unserved } = cycle;
+	const { stored, now } = plan.world;
+	const ofClosed = Object.entries(stored.history).flatMap(([key, { value }]) => {
+		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
+		const host = hostOfRecord(key, value);
+		if (stored.incidents[host] || lastClosedIncident(host, stored)?.key !== key) return [];
+		const isOutdated = isFailed(host, plan) || mayHaveFailedSince(host, value, plan.world);
+		const recovered = isOutdated ? [] : recoveredTriggers(host, value, cycle);
+		return [...recovered, ...backTriggers(host, value, cycle)];
+	});
+	return [
+		...ofClosed,
+		...vmLists(stored).flatMap(([host, list]) => vmNewsTriggers(host, list, cycle)),
+		...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
+			recoveredTriggers(host, value, cycle),
+		),
+		...evacuatedByOthersTriggers(findings, plan.world),
+	].filter(
+		({ kind, host }) => kind !== 'host-recovered' || !hasUnrecoveredVms(host ?? '', unserved),
+	);
+}
