@@ -47,7 +47,6 @@ const backOutlooks: Partial<Record<Code, string>> = {
 	'hub-unreadable': 'That alert is over. VMs that are still down get their own events.',
 };
 
-/** Compat 0.5.0 (peer): that release may send the event, and would take one without parts for an evacuation. */
 export function controllersBackMessage(code: Code): Message & { parts: Parts } {
 	const parts = {
 		summary: backSummaries[code] ?? `The finding ${code} has ended`,

@@ -15,7 +15,7 @@ import {
 	hostOfRecord,
 	type Incident,
 	isByOperator,
-	isEvacuationOver,
+	isEvacuating,
 } from './incident.ts';
 import { timersMs } from './timers.ts';
 import {
@@ -41,8 +41,7 @@ export function recoverySince(since: EpochMs, host: string, stored: Stored): Rec
 	if (open) return { record: open };
 	const [last] = closedIncidentsOf(host, stored)
 		.filter(([key, value]) => {
-			const isEvacuating = value.state === 'notified' && !isEvacuationOver(value);
-			const endedAt = isEvacuating
+			const endedAt = isEvacuating(value)
 				? value.closed_at + timersMs.followAfterReturn
 				: Math.max(value.closed_at, value.status_at ?? 0);
 			return endedAt >= since && hostOfRecord(key, value) === host;

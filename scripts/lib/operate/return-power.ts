@@ -14,7 +14,7 @@ import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { countOldCopies, isAnyVmMoving } from '#core/decide/vms/evacuations.ts';
 import { readStored } from '#core/kv/store.ts';
 import { isUpNowhere } from '#core/model/health.ts';
-import { isEvacuationOver } from '#core/model/incident.ts';
+import { isEvacuating } from '#core/model/incident.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
 import type { OperatorContext } from '../cli/operator.ts';
@@ -64,7 +64,7 @@ async function readMovingObjection(host: string, world: World, operator: Operato
 	if (open && open.state !== 'notified')
 		return 'its recovery has begun, and Masakari is yet to be notified.';
 	const record = unreturnedIncident(host, stored);
-	if (record?.state === 'notified' && !isEvacuationOver(record))
+	if (record && isEvacuating(record))
 		return `its evacuation has not ended: the notification ${record.uuid} is "${record.masakari_status ?? 'new'}".`;
 
 	const segmentHost = world.masakari?.ok ? world.masakari.hosts.get(host) : undefined;

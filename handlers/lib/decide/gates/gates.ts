@@ -210,10 +210,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	// The host's agent answers the probes of another controller (I1).
 	alive: {
 		check: ({ host }, context) => {
-			// Compat 0.3.0 (peer): a controller of that release probes its own address.
-			const found = otherViews(context).find(
-				([name, { hosts }]) => name !== host && hosts.get(host)?.answersProbe,
-			);
+			const found = otherViews(context).find(([, { hosts }]) => hosts.get(host)?.answersProbe);
 			return found ? { kind: 'answers', controller: found[0] } : null;
 		},
 		votesNo: true,

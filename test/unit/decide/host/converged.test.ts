@@ -5,7 +5,6 @@ import { test } from 'node:test';
 import { mapValues } from '#core/codecs/codec.ts';
 import { evaluateHosts } from '#core/decide/host/evaluate.ts';
 import { hostsToProbe } from '#core/decide/host/probes.ts';
-import { emptyState } from '#core/decide/host/state.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
 import { initialFencing } from '#core/decide/recovery/fencing.ts';
 import {
@@ -17,9 +16,7 @@ import {
 	planAfter,
 	powerOffFencing,
 	readsOf,
-	viewOf,
 	type WorldSpec,
-	withHosts,
 	worldOf,
 } from '#test/support/memory/world.ts';
 
@@ -32,12 +29,6 @@ test('a controller never probes its own address', () => {
 		return hostsToProbe(world, evaluateHosts(world))['storage']?.includes('n1');
 	};
 	assert.deepEqual([isProbedBy('n1'), isProbedBy('n2')], [false, true]);
-});
-
-test('a controller of 0.3.0 that answers its own probe does not hold itself', () => {
-	const yes = viewOf(storageDown);
-	const answered = withHosts(yes, { n1: { ...emptyState, answersProbe: true } });
-	assert.deepEqual(gatesOfN1(planAfter(60, storageDown, { n1: answered, n2: yes })), []);
 });
 
 /** n1 has this health. These voters of the hub are up, out of `voterCount`. */

@@ -12,7 +12,7 @@ import type { Plan } from '#core/decide/plan.ts';
 import { powerOffsWithoutNotification } from '#core/decide/recovery/problems.ts';
 import { areBeingStarted, isStartEnabled, startObjections } from '#core/decide/vms/auto-start.ts';
 import { reasons } from '#core/messages/reasons.ts';
-import { isEvacuationOver, nonPowerProofOf } from '#core/model/incident.ts';
+import { isEvacuating, nonPowerProofOf } from '#core/model/incident.ts';
 import { mayHaveDownVms, type Recovery, recoveryOf, vmLists } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import {
@@ -125,12 +125,9 @@ function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
 	);
 }
 
-const isEvacuating = ({ record }: Outage): boolean =>
-	record?.state === 'notified' && !isEvacuationOver(record);
-
 function waitOf(outage: Outage): DownVmsStage {
 	const { facts, list, world } = outage;
-	if (isEvacuating(outage)) return 'evacuating';
+	if (isEvacuating(outage.record)) return 'evacuating';
 	if (runsUnseenByConsul(facts, world)) return 'unheard';
 	if (list.back_at === undefined && facts.incident?.state !== 'notified') return 'unreported';
 	const down = downVmsOf(list);
@@ -154,7 +151,7 @@ function stepFactsOf(down: readonly ListedVm[], outage: Outage) {
 	const needsReturn =
 		verdict === 'none' &&
 		isStillForcedDown(outage.record) &&
-		!isEvacuating(outage) &&
+		!isEvacuating(outage.record) &&
 		down.some(({ on }) => !on);
 	return {
 		stage: waitOf(outage),
@@ -190,7 +187,7 @@ function findingOf(outage: Outage, alarms: readonly Finding[]): Finding | null {
 		return null;
 	// Nova evacuates a host that is back only if that is forced down.
 	const isLeftToMasakari =
-		facts.incident?.state === 'notified' || (isEvacuating(outage) && record?.nova);
+		facts.incident?.state === 'notified' || (isEvacuating(outage.record) && record?.nova);
 	// A VM can be started once its host is back, or if it has moved to another.
 	const stopped = downVmsOf(list).filter(
 		({ state, on }) => state === 'stopped' && (list.back_at !== undefined || on !== undefined),
