@@ -1,6 +1,7 @@
 /** The good news about hosts that failed together, with the one command that returns them to service. */
 
 import { countText, type Message, shellQuote } from '#core/messages/text.ts';
+import { timers } from '#core/model/timers.ts';
 import type { VmList } from '#core/model/vm-list.ts';
 import { groupNamesText } from './groups.ts';
 import { sentences } from './parts.ts';
@@ -19,9 +20,14 @@ export interface ReturnFacts {
 	/** Somebody else has evacuated these hosts, which are still down, so no proof shows that they are off. */
 	readonly unreported: readonly string[];
 	readonly hasFencing: boolean;
+	/** `return_to_service: auto` is at work. */
+	readonly returnsHosts: boolean;
 	/** The VMs of the hosts that are back. */
 	readonly vms: readonly (VmList | undefined)[];
 }
+
+export const autoReturnText = (which: string): string =>
+	`hostmonitor returns ${which} within ${timers.autoReturnDelay / 60} min, unless it is in maintenance.`;
 
 /** A longer list of hosts gets a placeholder, because the message would be cut within its command. */
 const maxHostsLength = 700;
@@ -29,13 +35,15 @@ const maxHostsLength = 700;
 /** Completes a text with what has become of the VMs, and with the step that returns hosts to service. */
 export function withReturnStep(
 	head: string,
-	{ unreturned, unreported, hasFencing, vms }: ReturnFacts,
+	{ unreturned, unreported, hasFencing, returnsHosts, vms }: ReturnFacts,
 ): Message {
 	const text = sentences(
 		head,
-		unreturned.length === 0 ? vmsRunText(vms) : vmOutcomeText(vms),
+		unreturned.length === 0
+			? vmsRunText(vms, 'On the hosts that are up again')
+			: vmOutcomeText(vms),
 		unreported.length > 0 &&
-			`Not fenced: ${groupNamesText(unreported)}. Make sure that each is off before any repair, or its old VMs corrupt their disks. Before it boots, purge its queue in RabbitMQ: \`hostmonitor return HOST --dry-run\` says how and why.`,
+			`Not fenced: ${groupNamesText(unreported.toSorted())}. Make sure that each is off before any repair, or its old VMs corrupt their disks. Before it boots, purge its queue in RabbitMQ: \`hostmonitor return HOST --dry-run\` says how and why.`,
 	);
 	if (unreturned.length === 0) return { text, fix: null };
 	const names = unreturned.map(({ name }) => name).sort();
@@ -53,7 +61,7 @@ export function withReturnStep(
 		: 'if the hosts are fit to run VMs';
 	return {
 		fix,
-		text: `${text} Still out of service: ${countText(names.length, 'host')}.${queues} Next: ${warning}${condition}, run: ${fix}`,
+		text: `${text} Still out of service: ${countText(names.length, 'host')}.${returnsHosts && !isAnyDown ? ` ${autoReturnText('each')}` : ''}${queues} Next: ${warning}${condition}, run: ${fix}`,
 	};
 }
 

@@ -43,7 +43,7 @@ test('a rack that is dark with its PDU gets no announcement, and its all-clear s
 		events.map(({ level, announced }) => announced ?? level),
 		['critical', 'info'],
 	);
-	assert.match(events[1]?.text ?? '', /No VM is down.* hostmonitor has started 4 VMs/);
+	assert.match(events[1]?.text ?? '', /no VM is down.* hostmonitor has started 4 VMs/);
 });
 
 test('two alerts about one outage share their all-clear', async () => {

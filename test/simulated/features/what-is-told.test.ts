@@ -128,7 +128,7 @@ test('hosts that have rebooted in batches during a pause share one page, and one
 		events.map(({ level, group }) => `${level} ${group?.count}`),
 		['critical 6', 'info 6'],
 	);
-	assert.match(events[1]?.text ?? '', /No VM is down/);
+	assert.match(events[1]?.text ?? '', /no VM is down/);
 });
 
 test('hosts that have had their own page get no second one when another joins them', async () => {
@@ -210,4 +210,32 @@ test('resume and maintenance --clear name what stays down', async () => {
 	await wait(500);
 	assert.match((await run(resume)).text, /VMs of these hosts are down.*: n01\./);
 	assert.match((await run(maintenance, '--clear n02')).text, /Still down.*: n02\./);
+});
+
+test('the news of an evacuation does not wait for hosts that have only rebooted at that time', async () => {
+	const { cloud, until, wait, events } = await startCloud({ hostCount: 9 });
+	for (const host of ['n02', 'n03']) cloud.machine(host).shutDown('booting');
+	await wait(60);
+	cloud.machine('n01').enter('off');
+	await until(() => cloud.masakari.rows[0]?.status === 'finished');
+	await wait(30);
+	assert.deepEqual(
+		events.map(({ kind, host }) => `${kind} ${host}`),
+		['host-recovered n01'],
+	);
+});
+
+test('a group gets no second page if the operator starts the VMs of only one of its hosts', async () => {
+	const { cloud, run, until, wait, pages } = await startCloud({ hostCount: 8 });
+	for (const host of rack) {
+		cloud.machine(host).shutDown('booting');
+		await wait(60);
+	}
+	await until(() => pages().length > 0);
+	await run(restartVms, 'n01');
+	await wait(1200);
+	assert.deepEqual(
+		pages().map(({ group }) => group?.count),
+		[3],
+	);
 });

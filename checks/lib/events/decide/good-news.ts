@@ -27,7 +27,7 @@ import { reworded, sentences } from '../../messages/parts.ts';
 import { recoveredWording, wasPoweredOff } from '../../messages/recovery-summary.ts';
 import { otherDamageText, vmOutcomeText } from '../../messages/vms.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
-import { hostsFailedWith } from '../../outage/failed-together.ts';
+import { hostsFailedAt, hostsRecoveredAt } from '../../outage/failed-together.ts';
 import { haveVmsMoved, recordedStageOf } from '../../outage/stage.ts';
 import { finding } from '../../report/findings/findings.ts';
 import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
@@ -76,7 +76,7 @@ function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): Even
 		failedAtMs: failureTimeMs(incident),
 		actor: attempt.controller,
 		// A common event would not name the harmed VMs.
-		...(!harm && { failedWith: () => hostsFailedWith(host, stored) }),
+		...(!harm && { failedWith: () => hostsRecoveredAt(failureTimeMs(incident), stored) }),
 	};
 	return [{ ...trigger, ...outcome, host, level: 'info' }];
 }
@@ -87,7 +87,7 @@ function evacuatedByOthersTriggers(findings: readonly Finding[], { stored, now }
 		const host = found.host ?? '';
 		const list = vmListOf(host, stored);
 		if (!('by_others' in found.why) || !list || mayStopMovedVm(list, now)) return [];
-		const failedWith = () => hostsFailedWith(host, stored);
+		const failedWith = () => hostsRecoveredAt(list.at, stored);
 		return [{ ...triggerOf('host-recovered', [host, list.at], found), level: 'info', failedWith }];
 	});
 }
@@ -127,7 +127,7 @@ function backTriggers(host: string, record: ClosedIncident, { plan, findings, ho
 		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
 	if (trigger.level !== 'critical' && mayHaveHarmedVms(host, world.stored)) return [];
 	const minDurationMs = oldCopiesWaitMs(host, world);
-	const failedWith = () => hostsFailedWith(host, world.stored);
+	const failedWith = () => hostsRecoveredAt(failureTimeMs(record), world.stored);
 	return [{ ...trigger, minDurationMs, failedWith, host, actor: attempt.controller }];
 }
 
@@ -139,7 +139,7 @@ function vmNewsTriggers(host: string, list: VmList, { plan, hosts }: Cycle): Eve
 	// The event about the end of its incident has waited for these VMs.
 	const closedAt = recoveryOf(host, list, stored)?.record.closed_at ?? -Infinity;
 	if (running_at - closedAt <= maxEventAgeMs) return [];
-	const news = { about: [host, at, 'vms-run'], failedWith: () => hostsFailedWith(host, stored) };
+	const news = { about: [host, at, 'vms-run'], failedWith: () => hostsFailedAt(at, stored) };
 	return [{ ...allClearOfHost(host, at, null, hosts), ...news, isVmNews: true }];
 }
 

@@ -6,6 +6,7 @@
  * back for `timers.stormCooldown`, or is evacuated. Its next failure is then a new one.
  */
 
+import { downVmsOf } from '#core/model/vm-list.ts';
 import { groupEndMessage } from '../../messages/groups.ts';
 import { withReturnStep } from '../../messages/rack-news.ts';
 import type { EventGroup, EventQueue, QueuedEvent } from '../../model/event.ts';
@@ -133,8 +134,9 @@ export function uncoveredTriggers(
 		const rest = uncovered.length < hosts.length ? trigger.group?.narrowTo?.(uncovered) : [trigger];
 		// A partly reachable host of a group has become unreachable. That event is not delayed.
 		const isNewlyUnreachable = trigger.isUnreachable && matchingEvents.length === 0;
-		if (isNewlyUnreachable || trigger.level === 'info' || trigger.kind === 'recovery-failed')
-			return rest ?? [];
+		const mustWait =
+			trigger.kind !== 'recovery-failed' && related.some((one) => isOpenOutage(one.event));
+		if (isNewlyUnreachable || trigger.level === 'info' || !mustWait) return rest ?? [];
 		return (rest ?? []).map((each) => ({
 			...each,
 			minDurationMs: Math.max(each.minDurationMs ?? 0, followUpDelayMs),
@@ -157,19 +159,21 @@ export function progressOfGroup(
 	queue: EventQueue,
 	observation: EventObservation,
 ): Progress | null {
-	const { triggers } = observation;
+	const { triggers, hosts } = observation;
 	const { kind, code, group } = event;
 	if (kind !== 'host-waits') {
 		// Blocked hosts are to be rebooted. Their event outlasts that, as that of a single host does.
-		if (!observation.hosts || code === 'host-blocked') return null;
-		// Such an event covers its hosts for as long as they have their trigger. `all-clears.ts` ends it.
+		// Compat 0.9.0 (peer): that release would send its good news about a group again if it were closed.
+		if (!hosts || code === 'host-blocked' || event.level === 'info') return null;
+		// Such an event covers its hosts while they have their trigger, or are back with VMs down. `all-clears.ts` ends it.
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
 		);
-		return {
-			event: withEnded(event, (host) => !current.has(host), { mayClose: true }),
-			allClear: null,
+		const hasEnded = (host: string) => {
+			const { isUp, vms } = hosts.summaryOf(host);
+			return !current.has(host) && !(isUp && downVmsOf(vms).length > 0);
 		};
+		return { event: withEnded(event, hasEnded, { mayClose: true }), allClear: null };
 	}
 	const observed = hostsToJudge(event, observation);
 	if (!observed) return null;

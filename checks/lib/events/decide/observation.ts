@@ -50,5 +50,6 @@ export const returnFactsOf = (names: readonly string[], hosts: ObservedHosts): R
 		(host) => !hosts.summaryOf(host).isUp && !hosts.summaryOf(host).unreturned,
 	),
 	hasFencing: hosts.hasFencing,
+	returnsHosts: hosts.returnsHosts,
 	vms: names.map(hosts.summaryOf).flatMap(({ isUp, vms }) => (isUp ? [vms] : [])),
 });

@@ -8,9 +8,9 @@ import { timersMs } from '#core/model/timers.ts';
 import { rackBackMessage, rackEvacuatedMessage } from '../../messages/rack-news.ts';
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
 import { eventAfterTry } from './delivery.ts';
-import { hostsOfEvent, isOpenOutage } from './group-events.ts';
 import type { HostProgress } from './host-summary.ts';
 import { type ObservedHosts, returnFactsOf } from './observation.ts';
+import { eventsAbout } from './repeats.ts';
 import {
 	type EventTrigger,
 	followUpDelayMs,
@@ -42,13 +42,18 @@ export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): R
 		queue.some((event) => event.host === host && event.level !== 'info' && event.state !== 'young')
 	)
 		return null;
-	const hosts = failedWith().toSorted();
+	const hosts = failedWith();
 	if (hosts.length <= maxHostsWithOwnVmEvents) return null;
-	const common = queue.filter((event) => event.group && hostsOfEvent(event).includes(host));
-	const hasAllClear = common.some(
-		({ level, group, at }) => level === 'info' && group?.ends && now - at < followUpDelayMs,
+	const last = eventsAbout(host, 0, queue).find(
+		({ level, code, group }) => group && code !== 'left-alone' && (level !== 'info' || group.ends),
 	);
-	return { id: `${kind}:${hosts[0]}`, hosts, hasAlarm: common.some(isOpenOutage), hasAllClear };
+	const hasAllClear = last?.level === 'info' && now - last.at < followUpDelayMs;
+	return {
+		id: `${kind}:${hosts[0]}`,
+		hosts,
+		hasAlarm: !!last && last.level !== 'info',
+		hasAllClear,
+	};
 }
 
 /** A host's event that waits for the rest of its rack. */

@@ -7,16 +7,13 @@ import { downVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { withDiskCheck } from '../../messages/events.ts';
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
 import type { Code } from '../../model/finding.ts';
-import { hostsOfTrigger } from './group-events.ts';
+import { hostsOfEvent, hostsOfTrigger } from './group-events.ts';
 import type { ObservedHosts } from './observation.ts';
 import type { EventTrigger } from './trigger.ts';
 
 /** Returns the events that have named the host since this time, and are sent or about to be. The last comes first. */
 export function eventsAbout(name: string, since: number, queue: EventQueue): QueuedEvent[] {
-	const isAbout = ({ host, group }: QueuedEvent) =>
-		group
-			? group.is_cut || group.hosts.includes(name) || group.ended.includes(name)
-			: host === name;
+	const isAbout = (event: QueuedEvent) => event.group?.is_cut || hostsOfEvent(event).includes(name);
 	return queue
 		.filter((event) => event.state !== 'young' && event.at >= since && isAbout(event))
 		.sort((a, b) => b.at - a.at);
@@ -41,8 +38,9 @@ const attemptSpreadMs = 120_000;
 /** Whether the last event about a host's outage has said all that this trigger would. */
 function isTold(trigger: EventTrigger, last: QueuedEvent | undefined, vms: VmList | undefined) {
 	if (!last || !vms) return false;
-	// The all-clear of an alarm says what has become of the VMs.
-	if (trigger.isVmNews) return last.level !== 'info' || last.at >= (vms.running_at ?? 0);
+	// An all-clear says what has become of the VMs. That of a group may be far off: `rack-news.ts` sees to that.
+	if (trigger.isVmNews)
+		return last.level === 'info' ? last.at >= (vms.running_at ?? 0) : !last.group;
 	if (last.level !== 'critical' || !restartCodes.includes(trigger.code)) return false;
 	if (last.code === 'vms-down') return !trigger.namesEngine;
 	const strays = new Set(strayGuestsOf(vms).map(({ id }) => id));
