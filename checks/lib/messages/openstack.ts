@@ -179,7 +179,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 			};
 		return {
 			summary: `${name} of segment ${segment} is unknown to Consul${evacuated ? '' : ': its VMs may be down'}`,
-			outlook: evacuated ? 'All its VMs were evacuated.' : 'hostmonitor cannot evacuate it.',
+			outlook: evacuated ? 'It has been evacuated.' : 'hostmonitor cannot evacuate it.',
 			next: evacuated
 				? `repair ${name}.`
 				: 'check its console. If it is running, start its Consul agents.',

@@ -166,3 +166,22 @@ test('a marked VM that stays down beside an unmarked one still pages', async () 
 	cloud.nova.fullHosts = new Set(cloud.hosts);
 	await until(() => pages().some(({ code }) => code === 'recovery-failed'));
 });
+
+test('an unmarked VM is named although the engine has lost the notification', async () => {
+	const { cloud, until, events, unmarked } = await withUnmarkedVm(['auto-evacuate']);
+	await until(() => cloud.masakari.rows[0]?.status === 'running');
+	cloud.engine.restart();
+	await until(() => events.some(({ text }) => text.includes('evacuation: scratch')));
+	assert.deepEqual([cloud.masakari.rows[0]?.status, unmarked.host], ['running', 'n01']);
+});
+
+test('an evacuated host with an unmarked VM can be power-cycled for its repair without a page', async () => {
+	const { cloud, until, wait, pages } = await withUnmarkedVm();
+	await until(() => cloud.masakari.rows[0]?.status === 'finished');
+	await wait(300);
+	cloud.machine('n01').enter('running');
+	await wait(600);
+	cloud.machine('n01').enter('off');
+	await wait(1200);
+	assert.deepEqual(pages(), []);
+});

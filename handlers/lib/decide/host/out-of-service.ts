@@ -6,6 +6,7 @@
 
 import {
 	closedIncidentsOf,
+	hasLeftOnlyUnprotectedVms,
 	hasMovedAllVms,
 	hostOfRecord,
 	type Incident,
@@ -17,12 +18,13 @@ import type { Stored, World } from '../../model/world.ts';
 /** That can be so before the evacuation ends, because a lost notification stays `running` for a day. */
 function hasNoVmLeft(incident: Incident): boolean {
 	const { total = 0, running, stayed } = incident.vms ?? {};
-	return hasMovedAllVms(incident) || (total > 0 && running === total && !stayed);
+	const areAllMoved = hasMovedAllVms(incident) || (total > 0 && running === total && !stayed);
+	return areAllMoved || hasLeftOnlyUnprotectedVms(incident);
 }
 
 /**
- * Whether the host's last recovery moved all VMs, and its return to service is not recorded. Its
- * incident may still be open.
+ * Whether the host's last recovery moved all VMs that the cloud protects, and its return to service is
+ * not recorded. Its incident may still be open.
  */
 export function isEvacuated(host: string, stored: Stored): boolean {
 	const open = stored.incidents[host]?.value;
@@ -50,6 +52,7 @@ export function isOutOfService(host: string, { stored, masakari, services }: Wor
 	if (services?.ok === false && services.reason !== 'refused') return false;
 	const service = services?.ok ? services.byHost.get(host) : undefined;
 	if (service?.isEnabled && !service.isForcedDown) return false;
-	// No VM on the host's list of VMs that must run may still be down, on this host or on another.
-	return downVmsOf(vmListOf(host, stored)).length === 0 && isEvacuated(host, stored);
+	// No protected VM on the host's list may still be down, on this host or on another.
+	const down = downVmsOf(vmListOf(host, stored));
+	return down.every((vm) => vm.is_unprotected) && isEvacuated(host, stored);
 }

@@ -63,12 +63,13 @@ export function rewrittenHealthCheckFindings({ hosts, world }: Plan, kvPrefix: s
 		);
 		if (!isNewOutage(facts, comparable, outages, world)) return [];
 		const key = `${kvPrefix}/hosts/${escapeForKey(host)}`;
+		const haveAllMoved = value.vms && !value.vms.unprotected && isEvacuated(host, world.stored);
 		const details = {
 			name,
 			uuid,
 			key,
 			...(!isUpNowhere(facts.vector) && { lives: true as const }),
-			...(value.vms && isEvacuated(host, world.stored) && { evacuated: true as const }),
+			...(haveAllMoved && { evacuated: true as const }),
 		};
 		return [
 			{ ...finding('died-again', acknowledged ? levels.warning : levels.critical, details), host },
