@@ -156,7 +156,10 @@ test('an unmarked VM that a quick reboot has stopped gets a warning, and a marke
 	cloud.machine('n01').fail('hung', 20, 80);
 	await wait(1200);
 	const warnings = events.filter(({ code }) => code === 'vms-stopped');
-	assert.deepEqual([warnings.map(({ level }) => level), pages()], [['warning'], []]);
+	assert.deepEqual(
+		[warnings.map(({ level, kind }) => `${level} ${kind}`), pages()],
+		[['warning host-back'], []],
+	);
 	Object.assign(own[0] ?? assert.fail(), { isHaEnabled: true });
 	await until(() => pages().length > 0);
 });
