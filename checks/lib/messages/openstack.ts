@@ -146,13 +146,22 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: 'Its hosts would not be evacuated after a failure.',
 		...run('unless that is intended', fixes.enableSegment({ segment })),
 	}),
-	'no-reserved-host': ({ segment }) => ({
-		summary: `The failover segment ${segment} has no reserved host that is up`,
-		outlook: 'Masakari would evacuate none of its hosts.',
-		next: 'repair its reserved host, reserve an empty one, or use the recovery method rh_priority.',
-		details:
-			'After Masakari has given up, evacuate_vms: auto or hostmonitor restart-vms can move the VMs to any host that has room.',
-	}),
+	'no-reserved-host': ({ segment, name }) => {
+		if (name)
+			return {
+				summary: `The reserved host ${name} of the failover segment ${segment} is down`,
+				outlook:
+					'Masakari would still try it, which delays an evacuation, and can leave VMs stopped.',
+				next: `repair ${name}, or clear its flag "reserved" in Masakari.`,
+			};
+		return {
+			summary: `The failover segment ${segment} has no reserved host that is up`,
+			outlook: 'Masakari would evacuate none of its hosts.',
+			next: 'repair its reserved host, reserve an empty one, or use the recovery method rh_priority.',
+			details:
+				'After Masakari has given up, evacuate_vms: auto or hostmonitor restart-vms can move the VMs to any host that has room.',
+		};
+	},
 	'no-segment': ({ name }, { isPartlyReachable }) => ({
 		summary: `${name} is in no failover segment of Masakari`,
 		outlook: unprotected,

@@ -108,7 +108,8 @@ export interface OpenStackFindingFacts {
 	/** Nova has the host forced down, and it has no open incident. */
 	'forced-down': AboutHost;
 	'return-waits': AboutHost<{ error: string }>;
-	'no-reserved-host': { segment: string };
+	/** With `name`: that reserved host is down, but Masakari has other destinations. */
+	'no-reserved-host': { segment: string; name?: string };
 	'segment-disabled': { segment: string; names: readonly string[] };
 	'no-segment': AboutHost;
 	'segment-host-server': AboutHost<{ segment: string }>;

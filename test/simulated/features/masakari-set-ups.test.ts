@@ -11,12 +11,15 @@ import type { Feature } from '#test/simulated/search/story.ts';
 import { beginWithReservedHosts, beginWithUnmarkedVm } from '#test/simulated/search/world/setup.ts';
 import { startCloud } from './operated-cloud.ts';
 
-/** n04 is the reserved host. */
-async function withReserve(method: RecoveryMethod, features: readonly Feature[] = []) {
+async function withReserve(
+	method: RecoveryMethod,
+	features: readonly Feature[] = [],
+	reserves = ['n04'],
+) {
 	const story = await startCloud({ features });
 	const { cloud, own, events } = story;
 	cloud.masakari.recoveryMethod = method;
-	beginWithReservedHosts(cloud, ['n04']);
+	beginWithReservedHosts(cloud, reserves);
 	const flagsOf = (host: string) => {
 		const { isEnabled, isForcedDown } = cloud.nova.serviceOf(host).flags;
 		const { masakari } = cloud;
@@ -82,6 +85,23 @@ test('the death of the reserved host is told, and so is its return', async () =>
 	await until(() => eventsOf('no-reserved-host').length === 2);
 	assert.doesNotMatch((await run(status)).text, /no reserved host/);
 	assert.deepEqual(pages(), []);
+});
+
+test('a failed evacuation names the segment that has no reserved host', async () => {
+	const { cloud, until, pages } = await withReserve('reserved_host', [], []);
+	cloud.machine('n01').fail('hung', 20);
+	await until(() => pages().length > 0);
+	assert.match(pages()[0]?.text ?? '', /No reserved host is left in the segment az1/);
+});
+
+test('a reserved host that is down stays in status while Nova does not answer', async () => {
+	const { cloud, run, wait, untilFinding } = await withReserve('rh_priority');
+	cloud.nova.editService('n04', { isForcedDown: true });
+	await untilFinding('no-reserved-host');
+	await wait(120);
+	cloud.nova.isAway = true;
+	await wait(300);
+	assert.match((await run(status)).text, /reserved host n04 of the failover segment az1 is down/);
 });
 
 test('a reserved host that Nova has forced down does not count, and return leaves it disabled', async () => {

@@ -31,7 +31,7 @@ import { type Finding, levels } from '../../../model/finding.ts';
 import { credentialsExpireSoon } from '../../../model/permission.ts';
 import { finding } from '../findings.ts';
 import { isForgottenHost } from './coverage.ts';
-import { segmentsKnownWithoutSpare } from './reserved-hosts.ts';
+import { decideMissingReserves, missingReserveFindings } from './reserved-hosts.ts';
 
 /** The parts of the world that Masakari's data is compared with. */
 type ObservedCloud = Pick<World, 'settings' | 'reads' | 'stored' | 'now'>;
@@ -56,9 +56,7 @@ export function decideMasakariFindings(
 		...clockFindings(masakari),
 		...outOfServiceFindings(comparison),
 		...disabledSegmentFindings(comparison),
-		...segmentsKnownWithoutSpare(masakari.hosts, cloud).map((segment) =>
-			finding('no-reserved-host', levels.warning, { segment }),
-		),
+		...missingReserveFindings(decideMissingReserves(masakari.hosts, cloud)),
 		...refusedNameFindings(comparison),
 		...noSegmentFindings(comparison),
 		...unseenHostFindings(comparison),

@@ -1,50 +1,54 @@
 /**
- * Finds the failover segments that evacuate only to a reserved host, and have none that could take
- * VMs. Masakari itself knows only its flags, so it would also send the VMs to a reserved host that is dead.
+ * Finds the reserved hosts that are down, and the failover segments that evacuate only to a reserved host
+ * and have none that is up. Masakari reads only its own flags, so it also sends VMs to a dead one.
  */
 
 import { currentSnapshots, vectorsOf } from '#core/decide/network/snapshot.ts';
+import type { Annotations } from '#core/model/annotations.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import type { SegmentHost } from '#core/model/openstack.ts';
 import type { Stored, World } from '#core/model/world.ts';
+import { levels } from '../../../model/finding.ts';
+import { finding } from '../findings.ts';
 
 type Observed = Pick<World, 'settings' | 'reads' | 'stored'> & Partial<Pick<World, 'services'>>;
-type SegmentHosts = ReadonlyMap<string, SegmentHost>;
+type MissingReserves = Annotations['no-spare'][string]['value'];
 
-const segmentsToReserveIn = (hosts: SegmentHosts): string[] => {
-	const needing = [...hosts.values()].filter(
-		(host) => host.segment_enabled && host.recoveryMethod === 'reserved_host',
-	);
-	return [...new Set(needing.map(({ segment }) => segment))].sort();
-};
+/** Returns what the check `masakari` has last found. */
+export const storedMissingReserves = ({ annotations }: Stored): MissingReserves =>
+	annotations['no-spare']['masakari']?.value ?? { version: 1, segments: [] };
 
-/** Returns those segments by what was observed. What Consul or Nova does not show counts against no host. */
-export function segmentsWithoutSpare(hosts: SegmentHosts, observed: Observed): string[] {
-	const { settings, reads, stored, services } = observed;
-	const segments = segmentsToReserveIn(hosts);
-	if (segments.length === 0) return [];
+/** If Nova was not read, what it last said about a reserved host still holds. */
+export function decideMissingReserves(
+	hosts: ReadonlyMap<string, SegmentHost>,
+	{ settings, reads, stored, services }: Observed,
+): MissingReserves {
+	const relevant = [...hosts].filter(([, host]) => host.segment_enabled && host.recoveryMethod);
+	if (relevant.length === 0) return { version: 1, segments: [] };
 	const vectors = vectorsOf(settings, currentSnapshots(settings, reads, stored));
-	const couldTakeVms = (host: string) => {
-		const vector = vectors.get(host);
-		const service = services?.ok ? services.byHost.get(host) : undefined;
+	const reserves = relevant.filter(([, host]) => host.reserved && !host.on_maintenance);
+	const down = reserves.flatMap(([host, { name, segment }]) => {
+		const [vector, service] = [vectors.get(host), services?.ok && services.byHost.get(host)];
 		const hasFailed =
 			vector && (isUpNowhere(vector) || decideVerdict(settings.matrix, vector) === 'recovery');
-		return !hasFailed && (!service || (service.isUp && !service.isForcedDown));
-	};
-	const withSpare = [...hosts].flatMap(([host, { reserved, on_maintenance, segment }]) =>
-		reserved && !on_maintenance && couldTakeVms(host) ? segment : [],
+		const in_nova = service
+			? !service.isUp || service.isForcedDown
+			: !!storedMissingReserves(stored).down?.some((one) => one.name === name && one.in_nova);
+		return hasFailed || in_nova ? { name, segment, in_nova } : [];
+	});
+	const withSpare = reserves.flatMap(([, { name, segment }]) =>
+		down.some((one) => one.name === name) ? [] : segment,
 	);
-	return segments.filter((segment) => !withSpare.includes(segment));
+	const segments = relevant.flatMap(([, { segment, recoveryMethod }]) =>
+		recoveryMethod === 'reserved_host' && !withSpare.includes(segment) ? segment : [],
+	);
+	return { version: 1, segments: [...new Set(segments)].sort(), ...(down.length > 0 && { down }) };
 }
 
-/** Returns the segments that the check `masakari` has last found so. */
-export const storedSegmentsWithoutSpare = ({ annotations }: Stored): readonly string[] =>
-	annotations['no-spare']['masakari']?.value.segments ?? [];
-
-/** Like `segmentsWithoutSpare`, but if Nova was not read, the check's last result stands in for it. */
-export function segmentsKnownWithoutSpare(hosts: SegmentHosts, observed: Observed): string[] {
-	const found = segmentsWithoutSpare(hosts, observed);
-	const last = observed.services?.ok ? [] : storedSegmentsWithoutSpare(observed.stored);
-	return segmentsToReserveIn(hosts).filter((one) => found.includes(one) || last.includes(one));
-}
+/** Returns one finding for each segment without a reserved host, and one for each other reserved host that is down. */
+export const missingReserveFindings = ({ segments, down = [] }: MissingReserves) =>
+	[
+		...segments.map((segment) => ({ segment })),
+		...down.flatMap(({ segment, name }) => (segments.includes(segment) ? [] : { segment, name })),
+	].map((facts) => finding('no-reserved-host', levels.warning, facts));
