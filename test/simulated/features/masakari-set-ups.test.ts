@@ -87,6 +87,21 @@ test('the death of the reserved host is told, and so is its return', async () =>
 	assert.deepEqual(pages(), []);
 });
 
+for (const [method, reserves] of [
+	['reserved_host', ['n03', 'n04']],
+	['rh_priority', ['n04']],
+	['auto_priority', ['n04']],
+] as const)
+	test(`with ${method}, the death of a reserved host is told although the segment stays protected`, async () => {
+		const { cloud, run, until, eventsOf, pages } = await withReserve(method, [], [...reserves]);
+		cloud.machine('n04').fail('hung', 20, 900);
+		await until(() => eventsOf('no-reserved-host').length === 1);
+		assert.match(eventsOf('no-reserved-host')[0]?.text ?? '', /reserved host n04 .* is down/);
+		assert.doesNotMatch((await run(status)).text, /has no reserved host/);
+		await until(() => eventsOf('no-reserved-host')[1]?.level === 'info');
+		assert.deepEqual(pages(), []);
+	});
+
 test('a failed evacuation names the segment that has no reserved host', async () => {
 	const { cloud, until, pages } = await withReserve('reserved_host', [], []);
 	cloud.machine('n01').fail('hung', 20);
