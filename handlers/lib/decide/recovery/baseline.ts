@@ -50,7 +50,8 @@ export function decideBaseline(
 		version: 1,
 		at,
 		...(disabled && { disabled }),
-		...(inMasakari?.reserved && { was_reserved: true }),
+		// One that is enabled despite its flag has been running VMs, and must get them again.
+		...(inMasakari?.reserved && !isEnabled && { was_reserved: true }),
 		...(running && { running, is_copy: true }),
 	};
 }
