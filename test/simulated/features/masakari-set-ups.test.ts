@@ -1,7 +1,7 @@
-/** Other set-ups of Masakari than `auto`. `system/forty-vms/methods.test.ts` has these stories on the real one. */
+/** Other set-ups of Masakari than `auto` on the simulator: the stories of the real lab, and further ones. */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';
@@ -9,7 +9,12 @@ import { status } from '#cli/operate/status/command.ts';
 import type { RecoveryMethod } from '#cli/simulator/virtual-masakari.ts';
 import type { Feature } from '#test/simulated/search/story.ts';
 import { beginWithReservedHosts, beginWithUnmarkedVm } from '#test/simulated/search/world/setup.ts';
+import { testMethods } from '#test/system/forty-vms/methods.ts';
+import { openLab } from '#test/system/forty-vms/simulated-lab.ts';
 import { startCloud } from './operated-cloud.ts';
+
+describe('as on the real Masakari', () =>
+	testMethods(openLab, (title, options, story) => void test(title, options, story)));
 
 async function withReserve(
 	method: RecoveryMethod,
@@ -136,6 +141,16 @@ test('return gives a reserved host back as one, although Masakari was notified o
 	assert.equal(flagsOf('n04').isReserved, false);
 	assert.match((await run(returnHost, 'n04 --power-on')).text, /n04 is a reserved host/);
 	assert.deepEqual(flagsOf('n04'), idleReserve);
+});
+
+test('return enables a host that was running VMs despite its flag', async () => {
+	const { cloud, run, until, wait, haveMoved, flagsOf } = await withReserve('rh_priority');
+	cloud.masakari.setReserved('n01', { isOn: true });
+	cloud.machine('n01').fail('hung', 20);
+	await until(haveMoved);
+	await wait(200);
+	await run(returnHost, 'n01 --power-on');
+	assert.deepEqual(flagsOf('n01'), { ...idleReserve, isEnabled: true, isReserved: false });
 });
 
 test('return says that the repaired host is not protected, and how to make it the reserved host', async () => {

@@ -25,11 +25,14 @@ export interface LabSetup {
 	readonly evacuatesVms?: true;
 	/** How many run hostmonitor in the real lab. Default: 1. */
 	readonly controllers?: 3;
-	/** Segments beside `compute`, in the real lab. Their reserved hosts are disabled in Nova. */
+	/** Segments beside `compute`. Their reserved hosts are disabled in Nova. */
 	readonly segments?: readonly SegmentSpec[];
-	/** `evacuate_all_instances = false`, in the real lab. Only the VMs called `unmarked` then lack `HA_Enabled`. */
+	/** `evacuate_all_instances = false`. Only the VMs called `unmarked` then lack `HA_Enabled`. */
 	readonly evacuatesOnlyMarked?: true;
 }
+
+export const segmentWith = (host: string, { segments = [] }: LabSetup) =>
+	segments.find(({ hosts }) => hosts.includes(host));
 
 export const fortyVms: LabSetup = {
 	sources: ['n1', 'n2', 'n3', 'n4'],
@@ -99,9 +102,16 @@ export interface LabEvent {
 	readonly text: string;
 }
 
+/** The first two are Masakari's, and the others Nova's. */
+export type HostFlags = Readonly<
+	Record<'isReserved' | 'isOnMaintenance' | 'isEnabled' | 'isForcedDown', boolean>
+>;
+
 /** One host of a healthy cloud. All VMs, records and events are those of this host. */
 export interface Lab {
 	readonly host: string;
+	/** The name of its failover segment. */
+	readonly segment: string;
 	/** Asks again and again, until the answer is truthy. */
 	until<T>(what: string, find: () => T | NotFound | Promise<T | NotFound>): Promise<T>;
 
@@ -119,6 +129,8 @@ export interface Lab {
 	stopAgents(): Promise<void>;
 	/** Undoes either. */
 	start(): Promise<void>;
+	/** Lets a spare hang, with its power on. */
+	hang(spare: string): Promise<void>;
 	/** Lets only these spares take the VMs. At first none does. */
 	setRoom(hosts: readonly string[]): Promise<void>;
 	/** Lets all rebuilds on a spare hang, until the returned function is called. */
@@ -134,13 +146,20 @@ export interface Lab {
 	repeatRetry(): Promise<void>;
 	/** Clears `on_maintenance` as soon as Masakari allows it, and sends another notification. */
 	notifyByHand(): Promise<void>;
+	/** Disables this host in Nova, and makes it a reserved host. */
+	reserve(): Promise<void>;
+	readFlags(host: string): Promise<HostFlags>;
 
 	readList(): Promise<VmList | undefined>;
 	readEvents(): readonly LabEvent[];
+	/** Also those about other hosts, and about the cloud. */
+	readAllEvents(): readonly LabEvent[];
 	/** Runs a command about the host as an administrator, who presses Ctrl-C at `interruptAt`. */
 	run(
 		command: 'vms' | 'restart-vms' | 'acknowledge' | 'history',
 		options?: readonly string[],
 		interruptAt?: RegExp,
 	): Promise<{ readonly ok: boolean; readonly text: string }>;
+	/** Runs any command as an administrator. */
+	hostmonitor(...argv: readonly string[]): ReturnType<Lab['run']>;
 }

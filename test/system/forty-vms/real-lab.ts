@@ -16,14 +16,16 @@ import type { OpenStack } from '#test/support/openstack/openstack.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import {
 	fortyVms,
+	type HostFlags,
 	type Lab,
 	type LabEvacuation,
 	type LabVm,
 	type Project,
 	type Request,
+	segmentWith,
 	timeoutSeconds,
 } from './lab.ts';
-import { openRealCloud, type RealCloud, running, shutDown } from './real-cloud.ts';
+import { disableInNova, openRealCloud, type RealCloud, running, shutDown } from './real-cloud.ts';
 
 async function setTrait(
 	{ rest, placementUrl }: OpenStack,
@@ -80,6 +82,36 @@ async function readEvacuations({ sql }: OpenStack, source: string): Promise<LabE
 	});
 }
 
+async function readFlags({ sql }: OpenStack, host: string): Promise<HostFlags> {
+	const rows = await Promise.all([
+		sql('masakari', `select reserved, on_maintenance from hosts where name = '${host}'`),
+		sql('nova', `select disabled, forced_down from services where host = '${host}'`),
+	]);
+	const [reserved, onMaintenance, disabled, forcedDown] = rows.flat(2);
+	return {
+		isReserved: reserved === 't',
+		isOnMaintenance: onMaintenance === 't',
+		isEnabled: disabled === 'f',
+		isForcedDown: forcedDown === 't',
+	};
+}
+
+async function reserve(openstack: OpenStack, segment: string, host: string): Promise<void> {
+	const { rest, masakariUrl } = openstack;
+	const find = async (parent: string, key: string, name: string) => {
+		const all = listAt(await rest('GET', `${parent}/${key}`), key);
+		const found = all.find((one) => textAt(one, 'name') === name);
+		return `${parent}/${key}/${textAt(found, 'uuid')}`;
+	};
+	const url = await find(await find(masakariUrl, 'segments', segment), 'hosts', host);
+	await disableInNova(openstack, host);
+	// Masakari refuses that while a notification of the segment is unfinished.
+	await eventually(() => rest('PUT', url, { host: { reserved: true } }), {
+		what: 'a quiet segment',
+		timeoutMs: timeoutSeconds * 1000,
+	});
+}
+
 async function runCommand(
 	{ openstack, controller }: RealCloud,
 	argv: readonly string[],
@@ -107,8 +139,6 @@ export interface RealLab extends Lab {
 	createVms(name: string, project: Project, count: number, serverGroup?: string): Promise<void>;
 	/** Boots this host, or a spare. */
 	start(spare?: string): Promise<void>;
-	/** Runs any command as an administrator. */
-	hostmonitor(...argv: readonly string[]): ReturnType<Lab['run']>;
 }
 
 export async function openLab(host: string, setup = fortyVms): Promise<RealLab> {
@@ -144,8 +174,14 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 		resize: { resize: { flavorRef: `${host}-large` } },
 		resetState: { 'os-resetState': { state: 'error' } },
 	};
+	const segment = segmentWith(host, setup)?.name ?? 'compute';
+	const readAllEvents = () =>
+		readFileSync(eventsFile, 'utf8')
+			.split('\n')
+			.flatMap((line) => (line === '' ? [] : JSON.parse(line)));
 	return {
 		host,
+		segment,
 		real,
 		hostmonitor: (...argv) => runCommand(real, argv),
 		until: (what, look) =>
@@ -189,6 +225,9 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 			await cloud.host(name).start();
 			if (compute.pid === undefined) await compute.start();
 		},
+		hang: async (spare) => {
+			await Promise.all([cloud.host(spare).kill(), service(`nova-compute-${spare}`).kill()]);
+		},
 		setRoom: async (hosts) => {
 			for (const spare of spares) await setTrait(openstack, spare, trait, hosts.includes(spare));
 		},
@@ -226,13 +265,13 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 				everyMs: 10_000,
 			});
 		},
+		reserve: () => reserve(openstack, segment, host),
+		readFlags: (name) => readFlags(openstack, name),
 		restartEngine: () => service('masakari-engine').restart(),
 		readList: async () => vmListOf(host, await observer.until('KV', (stored) => stored)),
+		readAllEvents,
 		readEvents: () =>
-			readFileSync(eventsFile, 'utf8')
-				.split('\n')
-				.flatMap((line) => (line === '' ? [] : JSON.parse(line)))
-				.filter((event) => (event.hosts ?? [event.host]).includes(host)),
+			readAllEvents().filter((event) => (event.hosts ?? [event.host]).includes(host)),
 		run: (command, options = [], interruptAt) =>
 			runCommand(real, [command, host, ...options], interruptAt),
 	};

@@ -1,10 +1,13 @@
 /** Runs a story about a full host on the simulator. Its time passes while the story waits. */
 
 import assert from 'node:assert/strict';
-import type { Call } from '#cli/cli/command.ts';
+import type { Call, Command } from '#cli/cli/command.ts';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { history } from '#cli/operate/history.ts';
+import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { status } from '#cli/operate/status/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
@@ -16,27 +19,47 @@ import { buildNotification } from '#core/protocol/masakari.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 import { finish, untilOn } from '#test/support/simulator/waiting.ts';
-import { fortyVms, type Lab, type LabEvent, settingsOf, timeoutSeconds } from './lab.ts';
+import {
+	fortyVms,
+	type Lab,
+	type LabEvent,
+	segmentWith,
+	settingsOf,
+	timeoutSeconds,
+} from './lab.ts';
 
-const commands = { vms, 'restart-vms': restartVms, acknowledge, history };
+const commands: Readonly<Record<string, Command>> = {
+	vms,
+	'restart-vms': restartVms,
+	acknowledge,
+	history,
+	status,
+	recover,
+	return: returnHost,
+};
 
 export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 	const { spares, masakariWaitSeconds, moveTimeoutSeconds, fencing } = setup;
 	const config = await loadConfigFor({ fencing, features: [] }, settingsOf(setup));
-	const cloud = new Cloud(1, [host, ...spares], config.settings);
+	const { recoveryMethod = 'auto', reserved = [] } = segmentWith(host, setup) ?? {};
+	// The simulator has one segment, so the reserved hosts of other stories are ordinary ones here.
+	const others = spares.filter((spare) => spare !== host);
+	const cloud = new Cloud(1, [host, ...others], config.settings);
 	const { nova, masakari, engine, networks, kv, time } = cloud;
 	const [programs, machine] = [new Programs(cloud, config), cloud.machine(host)];
-	const events: LabEvent[] = [];
-	programs.startChecks((event) => event.host === host && events.push(event));
+	const events: (LabEvent & { readonly host: string | null })[] = [];
+	programs.startChecks((event) => events.push(event));
 	Object.assign(engine, { waitSeconds: masakariWaitSeconds, moveTimeoutSeconds });
 	[cloud.skipsIdleCycles, nova.resumesVms, nova.fullHosts] = [true, false, new Set(spares)];
 	for (const vm of nova.vms) nova.deleteVm(vm);
+	[masakari.recoveryMethod, engine.evacuatesAll] = [recoveryMethod, !setup.evacuatesOnlyMarked];
+	for (const name of reserved) engine.reserve(name);
 	await time.runUntil(120);
 	const find = (name: string) => nova.vms.find((vm) => vm.name === name) ?? assert.fail(name);
 
 	const rowsOfHost = () => masakari.stoppedNotifications.filter((row) => row.host === host);
 
-	const run: Lab['run'] = async (name, options = [], interruptAt) => {
+	const run = async ([name = '', ...argv]: readonly string[], interruptAt?: RegExp) => {
 		const aborter = new AbortController();
 		let isAnyDown = false;
 		const onTerminal = async (call: Call) => {
@@ -44,7 +67,7 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 				call.printProgress?.(line);
 				if (interruptAt?.test(line)) aborter.abort(new DeadlineError('interrupted by SIGINT'));
 			};
-			const result = await commands[name].run({
+			const result = await (commands[name] ?? assert.fail(name)).run({
 				...call,
 				signal: aborter.signal,
 				printProgress,
@@ -52,19 +75,22 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 			isAnyDown = result.exit === 1;
 			return result;
 		};
-		const { ok, text } = await finish(
-			cloud,
-			programs.runCommand('c1', { run: onTerminal }, [host, ...options]),
-		);
+		const { ok, text } = await finish(cloud, programs.runCommand('c1', { run: onTerminal }, argv));
 		return { ok: ok && !isAnyDown, text };
 	};
 	return {
 		host,
-		run,
+		segment: 'az1',
+		run: (name, options = [], interruptAt) => run([name, host, ...options], interruptAt),
+		hostmonitor: (...argv) => run(argv),
 		until: untilOn(cloud, timeoutSeconds),
 		createVms: async (name, project, count) => {
 			for (let i = 1; i <= count; i++)
-				Object.assign(nova.addVm(host), { name: count > 1 ? `${name}-${i}` : name, project });
+				Object.assign(nova.addVm(host), {
+					name: count > 1 ? `${name}-${i}` : name,
+					project,
+					isHaEnabled: !!setup.evacuatesOnlyMarked && name !== 'unmarked',
+				});
 		},
 		request: async (name, request) =>
 			assert.ok(
@@ -89,6 +115,7 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 			machine.state === 'off'
 				? machine.enter('running')
 				: networks.reconnect(host, undefined, 'hang'),
+		hang: async (spare) => cloud.machine(spare).enter('hung'),
 		setRoom: async (hosts) => {
 			nova.fullHosts = new Set(spares.filter((spare) => !hosts.includes(spare)));
 		},
@@ -105,8 +132,18 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 			assert.ok(masakari.endMaintenance(host).ok);
 			masakari.post(buildNotification(host, 'STOPPED', generatedTimeAt(time.wallTimeMs)), 'ann');
 		},
+		reserve: async () => engine.reserve(host),
+		readFlags: async (name) => {
+			const { isEnabled, isForcedDown } = nova.serviceOf(name).flags;
+			const [isReserved, isOnMaintenance] = [
+				masakari.isReserved(name),
+				masakari.isOnMaintenance(name),
+			];
+			return { isReserved, isOnMaintenance, isEnabled, isForcedDown };
+		},
 		restartEngine: async () => engine.restart(),
 		readList: async () => vmListOf(host, parseStored(kv.readAll().entries, kv.readAll().index)),
-		readEvents: () => events,
+		readEvents: () => events.filter((event) => event.host === host),
+		readAllEvents: () => events,
 	};
 }

@@ -174,7 +174,7 @@ test('the gate has all suites of CI, all single faults, and the real programs th
 	const isRun = (name: string) =>
 		chosen.some((suite) => suite.name === name && !(suite.isPart && whole.includes(name)));
 	assert.deepEqual(
-		[...suitesUpTo('ci'), ...whole, 'guests'].filter((name) => !isRun(name)),
+		[...suitesUpTo('ci'), ...whole, 'guests', 'forty-vms/methods'].filter((name) => !isRun(name)),
 		[],
 	);
 });
