@@ -7,11 +7,15 @@ import type { Verdicts } from './verdicts.ts';
 
 const lastWordOn = (world: World, host: string) => world.lastEventOf(host)?.text ?? 'no event';
 
+/** An unmarked VM can be started only on its own host, which the operator may be unable to bring back. */
+const awaitsRepair = ({ history }: World, host: string) =>
+	!history('running', host).isTrue || !history('reachable', host).isTrue;
+
 /** This is also judged before the tail, whose repairs nobody has asked for. */
 export function judgeVmsAfterAdvice(world: World, verdicts: Verdicts): void {
 	for (const [vm, { host }] of world.downVms)
 		verdicts.judge('bad-advice/vms-down', `${vm.id} is down after: ${lastWordOn(world, host)}`, {
-			'unmarked-vm': () => isUnmarked(world, vm) && !world.history('running', host).isTrue,
+			'unmarked-vm': () => isUnmarked(world, vm) && awaitsRepair(world, host),
 			'pause-or-maintenance': () => isOnHold(world, host),
 			acknowledged: () =>
 				world.history('acknowledged', host).was() &&
@@ -50,11 +54,11 @@ export function judgeEnding(world: World, verdicts: Verdicts, findings: readonly
 			'disabled-by-an-operator': () => history('disabled-by-hand', host).was(),
 		});
 	const alarms = [...findings.filter(({ level }) => level === 2), ...standingAlarms(world)];
-	const awaitsRepair = [...world.downVms].some(
-		([vm, { host }]) => isUnmarked(world, vm) && !history('running', host).isTrue,
+	const hasUnmarkedVmDown = [...world.downVms].some(
+		([vm, { host }]) => isUnmarked(world, vm) && awaitsRepair(world, host),
 	);
 	for (const { code, text } of alarms)
 		verdicts.judge('bad-advice/open-alarm', `[${code}] ${text}`, {
-			'unmarked-vm': () => code === 'host-reported' && awaitsRepair,
+			'unmarked-vm': () => code === 'host-reported' && hasUnmarkedVmDown,
 		});
 }
