@@ -75,3 +75,15 @@ test('no all-clear is repeated when its host has failed again', async () => {
 	const ids = events.map(({ id }) => id);
 	assert.deepEqual(ids, [...new Set(ids)]);
 });
+
+test('a rack that is back right after its all-clear still gets the event about its return', async () => {
+	const { cloud, until, wait, events } = await start();
+	for (const host of rack) cloud.machine(host).fail('off', 20);
+	await until(() => events.some(({ group }) => group?.ends));
+	for (const host of rack) Object.assign(cloud.machine(host), { bootSeconds: 10 }).enter('booting');
+	await wait(600);
+	assert.deepEqual(
+		events.map(({ kind }) => kind),
+		['host-waits', 'host-recovered', 'host-back'],
+	);
+});

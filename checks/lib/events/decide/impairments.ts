@@ -25,10 +25,7 @@ import { finding } from '../../report/findings/findings.ts';
 import { isDownForMostHosts } from '../../report/findings/hosts/cut-off-hosts.ts';
 import { bmcFaultFinding } from '../../report/findings/protection/fencing-findings.ts';
 import { fullDiskFindings } from '../../report/findings/protection/limit-findings.ts';
-import {
-	missingReserveFindings,
-	storedMissingReserves,
-} from '../../report/findings/protection/reserved-hosts.ts';
+import { storedReserveFindings } from '../../report/findings/protection/reserved-hosts.ts';
 import { silentControllerFindings } from '../../report/findings/protection/silent-controllers.ts';
 import {
 	needsProtection,
@@ -101,7 +98,7 @@ function ofControllers(world: World): Impairment[] {
 			const all = { ...facts, network, ...(isRedundant && { redundant: true as const }) };
 			return impairmentOf(finding('network-unreadable', level, all), network);
 		}),
-		...missingReserveFindings(storedMissingReserves(stored)).map((found) =>
+		...storedReserveFindings(stored).map((found) =>
 			impairmentOf(found, found.why.name ?? found.why.segment),
 		),
 	];

@@ -36,24 +36,20 @@ interface Rack {
 export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): Rack | null {
 	const { kind, host, level, failedWith } = trigger;
 	if (!failedWith || host === null || level !== 'info') return null;
-	if (queue.some(({ id, state }) => state !== 'young' && id === keyOfTrigger(trigger))) return null;
+	const { state = 'young', at = now } = queue.find(({ id }) => id === keyOfTrigger(trigger)) ?? {};
+	const events = eventsAbout(host, 0, queue);
 	// Receivers end the alarm about one host only on an event about that host.
-	if (
-		queue.some((event) => event.host === host && event.level !== 'info' && event.state !== 'young')
-	)
-		return null;
-	const hosts = failedWith();
+	const hasOwnAlarm = events.some((event) => event.host === host && event.level !== 'info');
+	const hosts = state === 'young' && !hasOwnAlarm ? failedWith() : [];
 	if (hosts.length <= maxHostsWithOwnVmEvents) return null;
-	const last = eventsAbout(host, 0, queue).find(
+	const last = events.find(
 		({ level, code, group }) => group && code !== 'left-alone' && (level !== 'info' || group.ends),
 	);
-	const hasAllClear = last?.level === 'info' && now - last.at < followUpDelayMs;
-	return {
-		id: `${kind}:${hosts[0]}`,
-		hosts,
-		hasAlarm: !!last && last.level !== 'info',
-		hasAllClear,
-	};
+	// An all-clear may count a host as evacuated just before its own news does, but never as back.
+	const toldSince = kind === 'host-recovered' ? at - followUpDelayMs : at;
+	const hasAllClear = last?.level === 'info' && last.at >= toldSince;
+	const hasAlarm = !!last && last.level !== 'info';
+	return { id: `${kind}:${hosts[0]}`, hosts, hasAlarm, hasAllClear };
 }
 
 /** A host's event that waits for the rest of its rack. */

@@ -46,6 +46,10 @@ export function decideMissingReserves(
 	return { version: 1, segments: [...new Set(segments)].sort(), ...(down.length > 0 && { down }) };
 }
 
+/** For the check `events`, which does not read Masakari's segments. */
+export const storedReserveFindings = (stored: Stored) =>
+	missingReserveFindings(storedMissingReserves(stored));
+
 /** Returns one finding for each segment without a reserved host, and one for each other reserved host that is down. */
 export const missingReserveFindings = ({ segments, down = [] }: MissingReserves) =>
 	[
