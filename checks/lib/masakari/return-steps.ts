@@ -51,7 +51,8 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	const { host, service, evacuations, before, heartbeats } = returning;
 	if (service === null) return { kind: 'wait', why: reasons.computeUnlisted };
 	// A reserved host stays disabled, whoever has disabled it, or it would fill up with new VMs.
-	if (service === undefined || ((service.isEnabled || host.reserved) && !service.isForcedDown)) {
+	const mayGetVms = service?.isEnabled || (host.reserved && !host.on_maintenance);
+	if (service === undefined || (mayGetVms && !service.isForcedDown)) {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
 	}
 	const disabled = !host.reserved && disabledByOperator(service, before);

@@ -24,7 +24,8 @@ function strayGuestsWording({
 	const resetState = `openstack server set --state active ${id}`;
 	const replayed = strays.filter(({ is_replayed }) => is_replayed);
 	const spoiled = replayed.filter(({ action }) => !startsGuest(action));
-	if (spoiled.length === strays.length) {
+	// A VM with a further host may also have a guest from another evacuation.
+	if (spoiled.length === strays.length && strays.every((one) => one.hosts.length === 1)) {
 		const isStopped = strays.some(({ action }) => action === 'stop');
 		return {
 			summary: `An old ${strays.some(({ action }) => action) ? 'request to' : 'evacuation from'} ${name} was replayed: ${vmsText(strays.length, 'stuck in Nova')}`,

@@ -70,7 +70,8 @@ export interface Settings
 	readonly evacuatesVms?: true;
 	/**
 	 * The metadata key without which Masakari evacuates no VM. Absent if it evacuates all. It comes from
-	 * `room`, only lowers alerts, and is not part of the digest.
+	 * `room`, and is not part of the digest. It lowers alerts, and lets a host that has only such VMs left
+	 * count as evacuated.
 	 */
 	readonly requiredHaKey?: string;
 	/** `masakari.wait`. No power-off or notification depends on it, and it is not part of the digest. */

@@ -24,7 +24,7 @@ import {
 } from '../../model/incident.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import type { PowerOffResult, PowerReading } from '../../model/power.ts';
-import { singleStoragePath } from '../../model/storage-paths.ts';
+import { losesDisks } from '../../model/storage-paths.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { keepsSendingHeartbeats } from '../host/heartbeats.ts';
@@ -64,7 +64,8 @@ export function mayBeOldGossip({ host, incident, verdict, vector, last }: HostFa
 	// The view has yet to record this return, and may have an earlier one.
 	const upSince = last?.status.kind === 'failed' ? uptime : (returnedAt(last) ?? uptime);
 	if (verdict === 'none') return uptime - upSince < timers.detectionSkew;
-	return (settings.storagePaths ?? singleStoragePath).all.every((path) => vector[path] === 'down');
+	const lost = Object.keys(vector).filter((network) => vector[network] === 'down');
+	return losesDisks(lost, settings.storagePaths);
 }
 
 /** Returns the early return that belongs to this incident, if there is one. */

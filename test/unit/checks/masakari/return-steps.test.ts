@@ -33,6 +33,7 @@ interface CaseInput {
 	readonly service?: Partial<ComputeService> | null;
 	readonly evacuations?: readonly Evacuation[];
 	readonly on_maintenance?: boolean;
+	readonly reserved?: true;
 	readonly beats?: Partial<typeof alive>;
 }
 const cases: readonly (readonly [name: string, given: CaseInput, expected: string | RegExp])[] = [
@@ -81,6 +82,11 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 		'enable',
 	],
 	['a host that Nova has in service leaves maintenance', { service: inService }, 'end-maintenance'],
+	[
+		'a reserved host that was never forced down waits for its old copies too',
+		{ reserved: true, service: { isForcedDown: false }, evacuations: [moved('done')] },
+		/^wait/,
+	],
 	['a host that Nova does not list waits for its cell', { service: null }, /^wait/],
 	[
 		'a host that is in service is not changed',
@@ -88,12 +94,13 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 		'done',
 	],
 ];
-for (const [name, { service, evacuations = [], on_maintenance = true, beats }, expected] of cases) {
+for (const [name, given, expected] of cases) {
+	const { service, evacuations = [], on_maintenance = true, reserved, beats } = given;
 	test(name, () => {
 		const host = { uuid: 'u', name: 'n1', on_maintenance, segment: 's', segment_enabled: true };
 		const listedService = service === null ? null : { ...disabled, ...service };
 		const step = nextReturnStep({
-			host,
+			host: { ...host, ...(reserved && { reserved }) },
 			service: listedService,
 			evacuations,
 			heartbeats: { ...alive, ...beats },

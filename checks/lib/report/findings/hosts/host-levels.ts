@@ -101,9 +101,9 @@ export function failedHostLevel(
 		const wasForcedOut = left.some((network) => hasCatalogOutageOn(network, hostState));
 		// A host whose VMs were overdue already still gets the time for a reboot.
 		const hasOverdueVms = ageSeconds >= timers.stormCooldown && isOverdue(facts, world);
-		// The VMs of a host that still sends heartbeats run, and only lack protection.
 		const list = vmListOf(host, world.stored);
 		const isLongUnlisted = (!list || list.is_unlistable) && ageSeconds >= leftUnlistedSeconds;
+		// The VMs of a host that still sends heartbeats run, and only lack protection.
 		const hasDownVms = (hasOverdueVms || isLongUnlisted) && !runsUnseenByConsul(facts, world);
 		if (wasForcedOut || hasDownVms) return levels.critical;
 		return hasOverdueVms || ageSeconds >= leftEmptySeconds ? levels.warning : 0;

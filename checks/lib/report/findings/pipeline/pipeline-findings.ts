@@ -12,6 +12,7 @@ import { hostsOfConsul } from '#core/decide/network/masakari-names.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { earlyReturnOf } from '#core/decide/recovery/early-return.ts';
 import { problemsOfReturnedHosts } from '#core/decide/recovery/problems.ts';
+import { lastHubGap } from '#core/decide/vms/unobserved.ts';
 import { deadWatches } from '#core/decide/watches.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { gateCodes } from '#core/model/hold.ts';
@@ -54,8 +55,10 @@ export function rewrittenHealthCheckFindings({ hosts, world }: Plan, kvPrefix: s
 		if (facts?.verdict !== 'recovery' || value.state !== 'notified') return [];
 		// `vms-run-twice` describes that return, and what followed it.
 		if (earlyReturnOf(host, value, world.stored)) return [];
-		// Old gossip rewrites the check, too. A host that its BMC has proven off is watched more closely.
-		if (standingProofOf(facts, world) === 'bmc') return [];
+		// Old gossip rewrites the check, too. If a host that its BMC has proven off had really booted, we would
+		// have stored its return, unless that happened while the hub could not be read.
+		const wasWatched = (lastHubGap(world)?.ended ?? 0) < (value.fencing?.proven_at ?? 0);
+		if (standingProofOf(facts, world) === 'bmc' && wasWatched) return [];
 		const { outages = {}, name, uuid = null, acknowledged } = value;
 		const currentOutage = outageIndexes(facts, world);
 		const comparable = Object.fromEntries(
