@@ -111,7 +111,7 @@ test('a failed evacuation names the segment that has no reserved host', async ()
 	const { cloud, until, pages } = await withReserve('reserved_host', [], []);
 	cloud.machine('n01').fail('hung', 20);
 	await until(() => pages().length > 0);
-	assert.match(pages()[0]?.text ?? '', /No reserved host is left in the segment az1/);
+	assert.match(pages()[0]?.text ?? '', /segment az1: no reserved host is left/);
 });
 
 test('a reserved host that is down stays in status while Nova does not answer', async () => {
@@ -237,4 +237,17 @@ test('an evacuated host with an unmarked VM can be power-cycled for its repair w
 	cloud.machine('n01').enter('off');
 	await wait(1200);
 	assert.deepEqual(pages(), []);
+});
+
+test("an unmarked VM does not keep the alarm about its host's rack open", async () => {
+	const otherSettings = { room: { evacuate_all_instances: false } };
+	const { cloud, until, events } = await startCloud({
+		hostCount: 9,
+		otherSettings,
+		evacuatesAll: false,
+	});
+	beginWithUnmarkedVm(cloud, 'n01');
+	for (const host of ['n01', 'n02', 'n03']) cloud.machine(host).fail('off', 20);
+	await until(() => events.some(({ group }) => group?.ends));
+	assert.match(events.at(-1)?.text ?? '', /left with unprotected VMs: n01/);
 });

@@ -239,3 +239,15 @@ test('a group gets no second page if the operator starts the VMs of only one of 
 		[3],
 	);
 });
+
+test('a group pages again if its VMs are still stopped at the end of a pause', async () => {
+	const { cloud, run, until, wait, pages } = await startCloud({ hostCount: 8 });
+	for (const host of rack) cloud.machine(host).shutDown('booting');
+	await until(() => pages().length > 0);
+	await run(pause, '--reason later --for 20m');
+	await wait(1500);
+	assert.deepEqual(
+		pages().map(({ group }) => group?.count),
+		[3, 3],
+	);
+});

@@ -6,7 +6,6 @@
  * back for `timers.stormCooldown`, or is evacuated. Its next failure is then a new one.
  */
 
-import { downVmsOf } from '#core/model/vm-list.ts';
 import { groupEndMessage } from '../../messages/groups.ts';
 import { withReturnStep } from '../../messages/rack-news.ts';
 import type { EventGroup, EventQueue, QueuedEvent } from '../../model/event.ts';
@@ -169,10 +168,7 @@ export function progressOfGroup(
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
 		);
-		const hasEnded = (host: string) => {
-			const { isUp, vms } = hosts.summaryOf(host);
-			return !current.has(host) && !(isUp && downVmsOf(vms).length > 0);
-		};
+		const hasEnded = (host: string) => !current.has(host) && !hosts.summaryOf(host).awaitsRestart;
 		return { event: withEnded(event, hasEnded, { mayClose: true }), allClear: null };
 	}
 	const observed = hostsToJudge(event, observation);

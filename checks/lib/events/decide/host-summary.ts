@@ -11,7 +11,7 @@ import { proofSourceOf } from '#core/model/incident.ts';
 import { addressIn } from '#core/model/snapshot.ts';
 import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { downVmsOf, movedVmsOf, type VmList } from '#core/model/vm-list.ts';
-import type { HostFacts, World } from '#core/model/world.ts';
+import { type HostFacts, pausesInForce, type World } from '#core/model/world.ts';
 import type { UnreturnedHost } from '../../messages/rack-news.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
 import { isEmptyHost } from '../../outage/empty-hosts.ts';
@@ -26,7 +26,7 @@ import { recoveryFailureCodes } from './recovery-triggers.ts';
 /**
  * What became of a host. `returning`: it is back, but not for long enough. `unsettled`: its evacuation is
  * running, or its VMs need an operator. `excluded`: it is down in a maintenance, or its VMs are down and
- * acknowledged. `removed`: it is no longer monitored.
+ * acknowledged or unprotected. `removed`: it is no longer monitored.
  */
 export type HostProgress =
 	| 'failed'
@@ -50,6 +50,8 @@ export interface HostSummary {
 	readonly isEmpty: boolean;
 	/** Its VMs need an operator, also if the event about that is not due yet. */
 	readonly hasAlarm: boolean;
+	/** It is back with VMs down, and no pause or maintenance has put the alert about them off. */
+	readonly awaitsRestart: boolean;
 	/** `evacuate_vms` no longer works on its VMs that are down. */
 	readonly hasAbandonedVms: boolean;
 	/** An obstacle has ended the announcement of its fencing, or allows none. */
@@ -97,6 +99,7 @@ function progressOfOutage(facts: HostFacts, hasVmAlert: boolean, plan: Plan): Ho
 	const [{ host, verdict, incident, maintenance }, { world }] = [facts, plan];
 	const stage = stageOf(facts, world);
 	if (stage && isReported(stage) && !isFencingAnnounced(host, plan)) {
+		if (stage.reason === 'unprotected-left' && verdict !== 'none' && !hasVmAlert) return 'excluded';
 		const isFinal = stage.kind === 'evacuated' || stage.reason === 'failed';
 		const isSettled = isFinal && verdict !== 'none' && !hasVmAlert;
 		if (!isSettled || mayHaveHarmedVms(host, world.stored)) return 'unsettled';
@@ -142,6 +145,7 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 		: progressOfOutage(facts, hasVmAlert, plan);
 	const ofVms = hasAlarm || mayHaveHarmedVms(host, stored) ? 'unsettled' : 'back';
 	const isReturning = phaseOf(view.hosts.get(host), world.uptime) === 'cooldown';
+	const isMuted = facts.maintenance !== null || pausesInForce(world).length > 0;
 	const holdEnd = stormHoldEnds.byHost.get(host);
 	return {
 		progress: ofOutage ?? (isReturning ? 'returning' : ofVms),
@@ -151,6 +155,7 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 		isHealthy: isHealthy(facts, circumstances),
 		isEmpty: isEmptyHost(facts, world),
 		hasAlarm,
+		awaitsRestart: ofOutage === null && downVmsOf(list).length > 0 && !isMuted,
 		hasAbandonedVms: hasAbandonedVms(host, world),
 		isFencingCalledOff: !!holdEnd?.obstacle && !holdEnd.isAnnounced,
 		vms: list,
