@@ -38,7 +38,11 @@ export function watchSilence(world: World, verdicts: Verdicts, outage: Outage): 
 	const { history, nova, now } = world;
 	const { vm, host, since } = outage;
 	const sources = nova.evacuations.flatMap((move) => (move.vm === vm ? [move.from] : []));
-	const hosts = [host, vm.host, ...(vm.status === 'ERROR' ? sources : [])];
+	// The page about a replayed request names the VM, and its old host.
+	const isNamed = ({ code, text }: SentEvent) =>
+		code === 'evacuated-twice' && text.includes(`(${vm.id})`);
+	const isOfSource = vm.status === 'ERROR' || world.events.some(isNamed);
+	const hosts = [host, vm.host, ...(isOfSource ? sources : [])];
 	const isNovaReadable = !history('nova-unreadable').isTrue && !history('nova-times-out').isTrue;
 	const isStoppedInNova = isNovaReadable && vm.status === 'SHUTOFF' && nova.canStartVms(vm.host);
 	const isBack = isStoppedInNova && history('reachable', vm.host).isTrue;
