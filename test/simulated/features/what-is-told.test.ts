@@ -251,3 +251,17 @@ test('a group pages again if its VMs are still stopped at the end of a pause', a
 		[3, 3],
 	);
 });
+
+test('a host that was down long before it joins a paged loss of storage is named too', async () => {
+	const { cloud, wait, pages } = await startCloud({ hostCount: 15 });
+	for (const [i, host] of rack.entries()) {
+		Object.assign(cloud.machine(host), { bootSeconds: [470, 420, 316][i] }).shutDown('booting');
+		cloud.networks.cut(host, 196 + 101 * i, Infinity, ['storage']);
+		await wait(69);
+	}
+	await wait(540);
+	assert.deepEqual(
+		new Set(pages().flatMap(({ host, group }) => group?.hosts ?? host)),
+		new Set(rack),
+	);
+});

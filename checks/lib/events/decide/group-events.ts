@@ -6,6 +6,7 @@
  * back for `timers.stormCooldown`, or is evacuated. Its next failure is then a new one.
  */
 
+import { timersMs } from '#core/model/timers.ts';
 import { groupEndMessage } from '../../messages/groups.ts';
 import { withReturnStep } from '../../messages/rack-news.ts';
 import type { EventGroup, EventQueue, QueuedEvent } from '../../model/event.ts';
@@ -17,10 +18,7 @@ import {
 	progressOf,
 	returnFactsOf,
 } from './observation.ts';
-import { type EventTrigger, followUpDelayMs } from './trigger.ts';
-
-/** For this long after an event, running hosts that lose the same network join it without another. */
-const joinWindowMs = 600_000;
+import { type EventTrigger, followUpDelayMs, joinWindowMs } from './trigger.ts';
 
 type GroupEvent = QueuedEvent & { readonly group: EventGroup };
 
@@ -87,20 +85,23 @@ export function coversAny(event: GroupEvent, trigger: EventTrigger): boolean {
 }
 
 /**
- * Adds the hosts that have failed together with covered ones. An unreachable host joins only if the
- * event has named it before, because every unreachable host must be named in some event.
+ * Adds the hosts that have failed together with covered ones. A host that is unreachable, or whose outage
+ * is older, joins only if the event has named it before, because no later event would name it.
  */
 export function withJoinedHosts(
 	event: GroupEvent,
-	triggers: readonly EventTrigger[],
+	{ triggers, hosts: observed }: EventObservation,
 	now: number,
 ): GroupEvent {
 	if (event.kind !== 'host-waits') return event;
 	const [hosts, ended] = [new Set(event.group.hosts), new Set(event.group.ended)];
+	const isOlder = (host: string) =>
+		event.at - (observed?.summaryOf(host).vms?.at ?? now) > timersMs.stormWindow;
 	for (const trigger of triggers.filter((each) => each.group && coversAny(event, each))) {
 		const admitsAll = !trigger.isUnreachable && now - event.at < joinWindowMs;
 		for (const host of hostsOfTrigger(trigger)) {
-			if (ended.delete(host) || (admitsAll && !event.group.is_cut)) hosts.add(host);
+			if (ended.delete(host) || (admitsAll && !event.group.is_cut && !isOlder(host)))
+				hosts.add(host);
 		}
 	}
 	return { ...event, group: { ...event.group, hosts: [...hosts], ended: [...ended] } };

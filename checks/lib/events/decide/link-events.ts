@@ -11,10 +11,7 @@ import type { Finding } from '../../model/finding.ts';
 import { groupedLinkFindings, isLinkFinding } from '../../report/findings/hosts/link-findings.ts';
 import { isRepaired } from '../../report/links/blame.ts';
 import { reportsOn } from '../../report/links/reports.ts';
-import { type EventTrigger, followUpDelayMs, triggerOf } from './trigger.ts';
-
-/** For this long after an event about several links, others on that network join it without another. */
-const joinWindowMs = 600_000;
+import { type EventTrigger, followUpDelayMs, joinWindowMs, triggerOf } from './trigger.ts';
 
 type Subject = NonNullable<QueuedEvent['link']>;
 type LinkTrigger = EventTrigger & { readonly link: Subject };
