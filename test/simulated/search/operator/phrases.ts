@@ -59,6 +59,12 @@ const waitFor =
 	(task) =>
 		task.world.sleep(seconds).then(() => then(task));
 
+/** A host that is rebooting just then has not failed again, so the operator waits for its boot. */
+const isFitOnceBooted: Action = (task) => {
+	const isBooting = task.hosts.some((host) => task.world.machine(host).state === 'booting');
+	return (isBooting ? waitFor(240, onlyIf(isRunning)) : onlyIf(isRunning))(task);
+};
+
 const vmsWork = onlyIf(({ downVms }) => downVms.size === 0);
 
 /** The operator only waits. That is no reason to wake anybody. */
@@ -70,7 +76,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/only if the network cannot be repaired[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
 		recoverIfStillCutOff,
 	],
-	[/if (it|n\d\d) is (up and )?fit to run VMs|if the hosts are fit to run VMs/, onlyIf(isRunning)],
+	[/if (it|n\d\d) is (up and )?fit to run VMs|if the hosts are fit to run VMs/, isFitOnceBooted],
 	[
 		/only (?:once|if) [^.]*?(?:is off|is powered off|has no power|without power|(?<!to be )powered off)[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
 		runForHostsThatAreOff,
