@@ -24,8 +24,9 @@ function strayGuestsWording({
 	const resetState = `openstack server set --state active ${id}`;
 	const replayed = strays.filter(({ is_replayed }) => is_replayed);
 	const spoiled = replayed.filter(({ action }) => !startsGuest(action));
-	// A VM with a further host may also have a guest from another evacuation.
-	if (spoiled.length === strays.length && strays.every((one) => one.hosts.length === 1)) {
+	if (spoiled.length === strays.length) {
+		// After an earlier evacuation, one of these hosts may be the VM's own.
+		const but = strays.some((one) => one.hosts.length > 1) ? ', unless Nova has the VM there' : '';
 		const isStopped = strays.some(({ action }) => action === 'stop');
 		return {
 			summary: `An old ${strays.some(({ action }) => action) ? 'request to' : 'evacuation from'} ${name} was replayed: ${vmsText(strays.length, 'stuck in Nova')}`,
@@ -33,7 +34,7 @@ function strayGuestsWording({
 			outlook: isStopped
 				? 'Nova powers off their guests within 10 min, and you must then start them.'
 				: 'Their guests probably run, but cannot be stopped or rebooted.',
-			next: `${look}, and remove any with \`virsh destroy\`. Only then, and if the VM works, run: ${resetState} && ${fix}`,
+			next: `${look}, and remove any with \`virsh destroy\`${but}. Only then, and if the VM works, run: ${resetState} && ${fix}`,
 			fix,
 			details: `A host has booted, and has taken the request from its queue. Start a VM that is off with \`openstack server start ${id}\`, and then run: ${fix}`,
 		};

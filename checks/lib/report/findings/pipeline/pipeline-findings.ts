@@ -3,7 +3,7 @@
  * `host-findings.ts` and `incident-findings.ts` decide the finding of a single host.
  */
 
-import { standingProofOf } from '#core/decide/host/fencing-status.ts';
+import { fencingStatusOf } from '#core/decide/host/fencing-status.ts';
 import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import { isNewOutage, outageIndexes } from '#core/decide/host/outage.ts';
 import { hasValidLifetime } from '#core/decide/host/recover-override.ts';
@@ -57,8 +57,9 @@ export function rewrittenHealthCheckFindings({ hosts, world }: Plan, kvPrefix: s
 		if (earlyReturnOf(host, value, world.stored)) return [];
 		// Old gossip rewrites the check, too. If a host that its BMC has proven off had really booted, we would
 		// have stored its return, unless that happened while the hub could not be read.
-		const wasWatched = (lastHubGap(world)?.ended ?? 0) < (value.fencing?.proven_at ?? 0);
-		if (standingProofOf(facts, world) === 'bmc' && wasWatched) return [];
+		const proof = fencingStatusOf(facts, world);
+		const isProvenOff = proof.kind === 'proven' && proof.source === 'bmc';
+		if (isProvenOff && (lastHubGap(world)?.ended ?? 0) < proof.at) return [];
 		const { outages = {}, name, uuid = null, acknowledged } = value;
 		const currentOutage = outageIndexes(facts, world);
 		const comparable = Object.fromEntries(
