@@ -82,6 +82,8 @@ export type NotifiedHostFacts = AboutHost<{
 	proof?: NonPowerProof | 'power';
 	/** The host is up again. This is set only if the recovery needs an operator. */
 	back?: true;
+	/** It is back, and hostmonitor has forced it down in Nova. */
+	forced_down?: boolean;
 	/** Its evacuation is over, and Nova has its VMs ACTIVE on it and still receives its heartbeats. */
 	heard?: true;
 	/** Masakari has ended the recovery with this status, and Nova has yet to end a move. */

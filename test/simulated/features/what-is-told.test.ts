@@ -265,3 +265,18 @@ test('a host that was down long before it joins a paged loss of storage is named
 		new Set(rack),
 	);
 });
+
+test('a host that is back before the page about its failed evacuation is to be returned first', async () => {
+	const otherSettings = { storm: { at_once: 9, per_hour: 20 } };
+	const { cloud, until, pages } = await startCloud({ hostCount: 12, otherSettings });
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	for (const host of rack) cloud.machine(host).fail('off', 100);
+	await until(() => cloud.nova.evacuations.some(({ from }) => from === 'n01'));
+	cloud.machine('n01').enter('running');
+	await until(() => cloud.masakari.rows.some(({ status }) => status === 'failed'));
+	cloud.machine('n01').enter('running');
+	const pageOfHost = () =>
+		pages().find(({ host, code }) => host === 'n01' && code === 'recovery-failed');
+	await until(pageOfHost);
+	assert.match(pageOfHost()?.text ?? '', /hostmonitor return n01 && hostmonitor restart-vms n01/);
+});

@@ -90,8 +90,9 @@ export function recoveryFinding(
 			downVms.every((vm) => vm.is_stopped_by_masakari) && { only_stopped: true }),
 	};
 	const problem = stage.kind === 'evacuation-failed' && !acknowledged ? stage.reason : null;
+	const back = { back: true, forced_down: incident.nova !== undefined } as const;
 	if (isBack && problem)
-		return finding(`recovery-${problem}`, levels.critical, { ...details, back: true });
+		return finding(`recovery-${problem}`, levels.critical, { ...details, ...back });
 	if (isBack) return finding('coming-back', levels.warning, details);
 	// `earlyReturnFindings` explains the heartbeats of a host that has returned early.
 	// `blockedHostFindings` explains those of a blocked host.
