@@ -1,10 +1,10 @@
 /** The good news about hosts that failed together, with the one command that returns them to service. */
 
-import { countText, type Message, shellQuote } from '#core/messages/text.ts';
+import { capitalize, countText, type Message, shellQuote } from '#core/messages/text.ts';
 import { timers } from '#core/model/timers.ts';
 import type { VmList } from '#core/model/vm-list.ts';
 import { groupNamesText } from './groups.ts';
-import { sentences } from './parts.ts';
+import { emptyQueueStep, ensureOffStep, sentences } from './parts.ts';
 import { vmOutcomeText, vmsRunText } from './vms.ts';
 
 /** A host that its recovery has left out of service. */
@@ -43,7 +43,7 @@ export function withReturnStep(
 			? vmsRunText(vms, 'On the hosts that are up again')
 			: vmOutcomeText(vms),
 		unreported.length > 0 &&
-			`Not fenced: ${groupNamesText(unreported.toSorted())}. Make sure that each is off before any repair, or its old VMs corrupt their disks. Before it boots, purge its queue in RabbitMQ: \`hostmonitor return HOST --dry-run\` says how and why.`,
+			`Not fenced: ${groupNamesText(unreported.toSorted())}. ${capitalize(ensureOffStep('each'))} ${capitalize(emptyQueueStep('HOST'))}`,
 	);
 	if (unreturned.length === 0) return { text, fix: null };
 	const names = unreturned.map(({ name }) => name).sort();

@@ -169,7 +169,8 @@ export function progressOfGroup(
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
 		);
-		const hasEnded = (host: string) => !current.has(host) && !hosts.summaryOf(host).awaitsRestart;
+		const hasEnded = (host: string) =>
+			!current.has(host) && !hosts.summaryOf(host).isBackWithVmsDown;
 		return { event: withEnded(event, hasEnded, { mayClose: true }), allClear: null };
 	}
 	const observed = hostsToJudge(event, observation);

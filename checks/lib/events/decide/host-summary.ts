@@ -50,8 +50,8 @@ export interface HostSummary {
 	readonly isEmpty: boolean;
 	/** Its VMs need an operator, also if the event about that is not due yet. */
 	readonly hasAlarm: boolean;
-	/** It is back with VMs down, and no pause or maintenance has put the alert about them off. */
-	readonly awaitsRestart: boolean;
+	/** False while a pause or a maintenance puts the alert about those VMs off. */
+	readonly isBackWithVmsDown: boolean;
 	/** `evacuate_vms` no longer works on its VMs that are down. */
 	readonly hasAbandonedVms: boolean;
 	/** An obstacle has ended the announcement of its fencing, or allows none. */
@@ -145,7 +145,7 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 		: progressOfOutage(facts, hasVmAlert, plan);
 	const ofVms = hasAlarm || mayHaveHarmedVms(host, stored) ? 'unsettled' : 'back';
 	const isReturning = phaseOf(view.hosts.get(host), world.uptime) === 'cooldown';
-	const isMuted = facts.maintenance !== null || pausesInForce(world).length > 0;
+	const isPutOff = facts.maintenance !== null || pausesInForce(world).length > 0;
 	const holdEnd = stormHoldEnds.byHost.get(host);
 	return {
 		progress: ofOutage ?? (isReturning ? 'returning' : ofVms),
@@ -155,7 +155,7 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 		isHealthy: isHealthy(facts, circumstances),
 		isEmpty: isEmptyHost(facts, world),
 		hasAlarm,
-		awaitsRestart: ofOutage === null && downVmsOf(list).length > 0 && !isMuted,
+		isBackWithVmsDown: ofOutage === null && downVmsOf(list).length > 0 && !isPutOff,
 		hasAbandonedVms: hasAbandonedVms(host, world),
 		isFencingCalledOff: !!holdEnd?.obstacle && !holdEnd.isAnnounced,
 		vms: list,
