@@ -6,6 +6,7 @@ import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return.ts';
 import { status } from '#cli/operate/status/command.ts';
+import { evacuate } from '#cli/simulator/evacuation.ts';
 import type { RecoveryMethod } from '#cli/simulator/virtual-masakari.ts';
 import type { Feature } from '#test/simulated/search/story.ts';
 import { beginWithReservedHosts, beginWithUnmarkedVm } from '#test/simulated/search/world/setup.ts';
@@ -250,4 +251,23 @@ test("an unmarked VM does not keep the alarm about its host's rack open", async 
 	for (const host of ['n01', 'n02', 'n03']) cloud.machine(host).fail('off', 20);
 	await until(() => events.some(({ group }) => group?.ends));
 	assert.match(events.at(-1)?.text ?? '', /left with unprotected VMs: n01/);
+});
+
+test('a stray guest beside an unmarked VM keeps the alarm about its rack open', async () => {
+	const otherSettings = { room: { evacuate_all_instances: false } };
+	const story = await startCloud({ hostCount: 9, otherSettings, evacuatesAll: false });
+	const { cloud, until, wait, events, pages } = story;
+	beginWithUnmarkedVm(cloud, 'n01');
+	cloud.nova.moveSeconds = 40;
+	for (const host of ['n01', 'n02', 'n03']) cloud.machine(host).fail('off', 20);
+	const moving = () => cloud.nova.evacuations.find(({ from }) => from === 'n01')?.vm;
+	await until(moving);
+	await wait(10);
+	evacuate(cloud.nova, moving() ?? assert.fail(), 'admin');
+	await wait(1500);
+	assert.ok(pages().some(({ code }) => code === 'evacuated-twice'));
+	assert.deepEqual(
+		events.flatMap(({ group, text }) => (group?.ends ? text : [])),
+		[],
+	);
 });

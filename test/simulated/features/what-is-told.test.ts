@@ -5,6 +5,8 @@ import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { status } from '#cli/operate/status/command.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { rack, silenceBmcs } from './failed-rack.ts';
@@ -268,7 +270,7 @@ test('a host that was down long before it joins a paged loss of storage is named
 
 test('a host that is back before the page about its failed evacuation is to be returned first', async () => {
 	const otherSettings = { storm: { at_once: 9, per_hour: 20 } };
-	const { cloud, until, pages } = await startCloud({ hostCount: 12, otherSettings });
+	const { cloud, run, until, wait, pages } = await startCloud({ hostCount: 12, otherSettings });
 	cloud.nova.fullHosts = new Set(cloud.hosts);
 	for (const host of rack) cloud.machine(host).fail('off', 100);
 	await until(() => cloud.nova.evacuations.some(({ from }) => from === 'n01'));
@@ -279,4 +281,8 @@ test('a host that is back before the page about its failed evacuation is to be r
 		pages().find(({ host, code }) => host === 'n01' && code === 'recovery-failed');
 	await until(pageOfHost);
 	assert.match(pageOfHost()?.text ?? '', /hostmonitor return n01 && hostmonitor restart-vms n01/);
+	await wait(120);
+	assert.ok((await run(returnHost, 'n01')).ok);
+	await wait(120);
+	assert.doesNotMatch((await run(status)).text, /hostmonitor return n01/);
 });

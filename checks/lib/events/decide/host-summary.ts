@@ -10,7 +10,7 @@ import { isUpNowhere } from '#core/model/health.ts';
 import { proofSourceOf } from '#core/model/incident.ts';
 import { addressIn } from '#core/model/snapshot.ts';
 import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
-import { downVmsOf, movedVmsOf, type VmList } from '#core/model/vm-list.ts';
+import { downVmsOf, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { type HostFacts, pausesInForce, type World } from '#core/model/world.ts';
 import type { UnreturnedHost } from '../../messages/rack-news.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
@@ -99,11 +99,12 @@ function progressOfOutage(facts: HostFacts, hasVmAlert: boolean, plan: Plan): Ho
 	const [{ host, verdict, incident, maintenance }, { world }] = [facts, plan];
 	const stage = stageOf(facts, world);
 	if (stage && isReported(stage) && !isFencingAnnounced(host, plan)) {
-		if (stage.reason === 'unprotected-left' && verdict !== 'none' && !hasVmAlert) return 'excluded';
+		const list = vmListOf(host, world.stored);
+		if (verdict === 'none' || hasVmAlert || strayGuestsOf(list).length > 0) return 'unsettled';
+		if (stage.reason === 'unprotected-left') return 'excluded';
 		const isFinal = stage.kind === 'evacuated' || stage.reason === 'failed';
-		const isSettled = isFinal && verdict !== 'none' && !hasVmAlert;
-		if (!isSettled || mayHaveHarmedVms(host, world.stored)) return 'unsettled';
-		return downVmsOf(vmListOf(host, world.stored)).length > 0 ? 'excluded' : 'evacuated';
+		if (!isFinal || mayHaveHarmedVms(host, world.stored)) return 'unsettled';
+		return downVmsOf(list).length > 0 ? 'excluded' : 'evacuated';
 	}
 	if (!incident && verdict === 'none') return null;
 	const isListed = Object.values(world.snapshots).some((s) => addressIn(s, host) !== undefined);

@@ -55,8 +55,8 @@ export function rewrittenHealthCheckFindings({ hosts, world }: Plan, kvPrefix: s
 		if (facts?.verdict !== 'recovery' || value.state !== 'notified') return [];
 		// `vms-run-twice` describes that return, and what followed it.
 		if (earlyReturnOf(host, value, world.stored)) return [];
-		// Old gossip rewrites the check, too. If a host that its BMC has proven off had really booted, we would
-		// have stored its return, unless that happened while the hub could not be read.
+		// Old gossip rewrites the check, too. A proven host that boots during its evacuation has its return stored,
+		// unless the hub cannot be read. Such a gap is kept for five minutes, so the finding then lasts that long.
 		const proof = fencingStatusOf(facts, world);
 		const isProvenOff = proof.kind === 'proven' && proof.source === 'bmc';
 		if (isProvenOff && (lastHubGap(world)?.ended ?? 0) < proof.at) return [];

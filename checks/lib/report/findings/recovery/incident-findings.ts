@@ -28,6 +28,7 @@ import { isUpNowhere } from '#core/model/health.ts';
 import {
 	type Incident,
 	isEvacuationOver,
+	isStillForcedDown,
 	nonPowerProofOf,
 	type ProofSource,
 } from '#core/model/incident.ts';
@@ -90,7 +91,7 @@ export function recoveryFinding(
 			downVms.every((vm) => vm.is_stopped_by_masakari) && { only_stopped: true }),
 	};
 	const problem = stage.kind === 'evacuation-failed' && !acknowledged ? stage.reason : null;
-	const back = { back: true, forced_down: incident.nova !== undefined } as const;
+	const back = { back: true, forced_down: isStillForcedDown(incident) } as const;
 	if (isBack && problem)
 		return finding(`recovery-${problem}`, levels.critical, { ...details, ...back });
 	if (isBack) return finding('coming-back', levels.warning, details);

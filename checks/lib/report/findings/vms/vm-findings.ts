@@ -12,7 +12,7 @@ import type { Plan } from '#core/decide/plan.ts';
 import { powerOffsWithoutNotification } from '#core/decide/recovery/problems.ts';
 import { areBeingStarted, isStartEnabled, startObjections } from '#core/decide/vms/auto-start.ts';
 import { reasons } from '#core/messages/reasons.ts';
-import { isEvacuating, nonPowerProofOf } from '#core/model/incident.ts';
+import { isEvacuating, isStillForcedDown, nonPowerProofOf } from '#core/model/incident.ts';
 import { mayHaveDownVms, type Recovery, recoveryOf, vmLists } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import {
@@ -43,10 +43,6 @@ interface Outage {
 	/** An exception of `deadline.ts` holds the alarm back. */
 	readonly isHeldBack: boolean;
 }
-
-/** `nova` is set if the host was forced down, and `served_at` once it is back in service. */
-const isStillForcedDown = (record: Outage['record']): boolean =>
-	record?.nova !== undefined && !record.served_at;
 
 const msSince = ({ now }: World, ...times: readonly (number | undefined)[]): number =>
 	now - Math.max(...times.map((at = 0) => zeroIfFarAhead(at, now)));
