@@ -230,7 +230,7 @@ export class MasakariEngine {
 	/** Follows `_evacuate_and_confirm`. A VM that fails in ERROR shows no change, so it is awaited in vain. */
 	*#move(vm: VirtualVm, host: string, target?: string): Work<boolean> {
 		const { nova, time } = this.#cloud;
-		const { state, task } = vm;
+		const { state, task, stopper } = vm;
 		if (task || !['active', 'error', 'stopped'].includes(state))
 			requestOnVm(nova, vm, 'resetState', user);
 		const [before, giveUpAt] = [vm.state, time.seconds + this.moveTimeoutSeconds];
@@ -240,6 +240,8 @@ export class MasakariEngine {
 			if (time.seconds >= giveUpAt || (vm.state === 'error' && before !== 'error')) return false;
 		if (state === 'active' || state === 'resized' || before === 'stopped') return true;
 		requestOnVm(nova, vm, 'stop', user);
+		// A stop that the owner had asked for before the move has now come about.
+		vm.stopper ??= stopper;
 		yield pollSeconds;
 		if (state === 'error') requestOnVm(nova, vm, 'resetState', user);
 		return true;

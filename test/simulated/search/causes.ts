@@ -68,10 +68,16 @@ function fillsPlaces(
 	);
 }
 
-const hasSameFaults = (story: Story, known: KnownCase): boolean =>
-	story.setup.fencing === (known.fencing ?? story.setup.fencing) &&
-	featuresOf(story) === featuresOf(known.story) &&
-	fillsPlaces(verbsOf(story), known.verbs ?? verbsOf(known.story).map((verb) => [verb]));
+function hasSameFaults(story: Story, known: KnownCase): boolean {
+	if (story.setup.fencing !== (known.fencing ?? story.setup.fencing)) return false;
+	// One fault alone must do no harm.
+	if (known.causes)
+		return story.steps.length > 1 && known.causes.some((verb) => verbsOf(story).includes(verb));
+	return (
+		featuresOf(story) === featuresOf(known.story) &&
+		fillsPlaces(verbsOf(story), known.verbs ?? verbsOf(known.story).map((verb) => [verb]))
+	);
+}
 
 /** Returns the known case that has the same cause as this shrunk story, if any. */
 export const findSameCause = <Known extends KnownCase>(

@@ -50,6 +50,7 @@ export const excuses = {
 	'hourly-limit': storm,
 	'alone-behind-its-switch': oneHost,
 	'planned-outages-are-no-witnesses': storm,
+	'empty-witness-keeps-failing': knownLimits,
 	'fails-again-after-another-host': knownLimits,
 	'port-stays-down': knownLimits,
 	'switch-fails-port-by-port': knownLimits,
@@ -69,6 +70,7 @@ export const excuses = {
 	'operator-keeps-it-on': tooEarly,
 	'refence-needs-its-services': tooEarly,
 	'refences-are-limited': tooEarly,
+	'bmc-cannot-refute-gossip': tooEarly,
 
 	// Masakari
 	'failed-evacuation-needs-an-operator': controllerFails,

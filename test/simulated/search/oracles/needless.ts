@@ -300,10 +300,14 @@ function switchExcuses(world: World, host: string, delay: number): Excuses {
 				from > cutAt + 125 ||
 				observedAt(world, from) > observedAt(world, cutAt) + 125,
 		);
+	const isEmptyAndFlaps = (other: string) =>
+		!history('has-vms', other).was(now - cutAt) &&
+		outagesOf(world, other).filter(({ to }) => cutAt - 900 < to && to < cutAt).length >= 2;
 	const downSince = unbrokenSince(history('switch-down', host).periods, cutAt);
 	return {
 		'alone-behind-its-switch': () => witnesses.length === 0,
 		'planned-outages-are-no-witnesses': () => witnesses.every(isPlanned),
+		'empty-witness-keeps-failing': () => witnesses.every(isEmptyAndFlaps),
 		'port-stays-down': () =>
 			witnesses.some((other) =>
 				history('switch-down', other).periods.some(({ to }) => downSince < to && to < now - 300),

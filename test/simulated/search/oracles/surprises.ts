@@ -34,6 +34,9 @@ function isInHeldRack({ history, hosts }: World, host: string): boolean {
 
 const announces = ({ text }: SentEvent) => /and evacuating at \S+, unless you run/.test(text);
 
+/** The news of somebody else's evacuation leaves an announcement standing, and says so. */
+const upholds = ({ text }: SentEvent) => text.includes('If its hold ends, hostmonitor still');
+
 /** `sentAt` is when the request left the controller. */
 export function judgeNotice(
 	world: World,
@@ -48,7 +51,7 @@ export function judgeNotice(
 	const isRepeated = history('power-off-sent', host).was(age) || history('block', host).was(age);
 	if (isRepeated || !isInHeldRack(world, host)) return;
 	const alerts = events.filter(
-		({ kind, hosts }) => kind.startsWith('host-') && hosts.includes(host),
+		(event) => event.kind.startsWith('host-') && event.hosts.includes(host) && !upholds(event),
 	);
 	const [firstStanding] = alerts.slice(alerts.findLastIndex((alert) => !announces(alert)) + 1);
 	if (firstStanding && sentAt - firstStanding.at >= noticeSeconds) return;

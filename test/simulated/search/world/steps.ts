@@ -155,6 +155,7 @@ function startUntilItRuns({ nova, cloud }: World, vm: VirtualVm): void {
 function reviveByGossip(world: World, name: string, on: readonly string[] = networks): void {
 	if (world.machine(name).state === 'running') return;
 	world.note(`old gossip has ${name} alive`);
+	world.history('old-gossip', name).mark();
 	world.cloud.networks.revive(name, on);
 }
 
@@ -215,7 +216,11 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	'bmc-slow': (world, name, { seconds = 0 }) => {
 		const { slowBmcSeconds } = world.cloud.power;
 		slowBmcSeconds.set(name, seconds);
-		return holding(world, [world.history('bmc-slow', name)], () => slowBmcSeconds.delete(name));
+		const conditions = [
+			world.history('bmc-slow', name),
+			...(seconds > 6 ? [world.history('bmc-too-slow', name)] : []),
+		];
+		return holding(world, conditions, () => slowBmcSeconds.delete(name));
 	},
 
 	'nova-away': outageOf('nova-away'),
