@@ -90,12 +90,13 @@ export const findSameCause = <Known extends KnownCase>(
 			(known.text === undefined ? hasSameFaults(story, known) : text.includes(known.text)),
 	);
 
-/** A story that was not shrunk has features that its harm does not need. */
+/** A story that was not shrunk has features, and perhaps steps, that its harm does not need. */
 export const findCauseOfUnshrunk = <Known extends KnownCase>(
 	{ story, ...violation }: Case,
 	cases: readonly Known[],
 ) =>
 	cases.find((known) => {
+		if (known.causes) return false;
 		const features = story.setup.features.filter((one) => known.story.setup.features.includes(one));
 		const simpler = { ...story, setup: { ...story.setup, features } };
 		return findSameCause({ ...violation, story: simpler }, [known]);

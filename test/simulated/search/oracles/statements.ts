@@ -63,10 +63,12 @@ function excusesFor(world: World, name: string, host: string, { code, text }: St
 			history('nova-compute', host).beganAt > history('unblock', host).beganAt,
 		'bmc-cannot-refute-gossip': () =>
 			name === 'vms-run-twice' &&
-			history('old-gossip', host).periods.some(({ from }) =>
-				(['bmc-too-slow', 'bmc-silent'] as const).some(
-					(fault) => history(fault, host).longestBetween(from, from + 15) > 0,
-				),
+			history('old-gossip', host).periods.some(
+				({ from }) =>
+					history('boot', host).beganAt < from &&
+					(['bmc-too-slow', 'bmc-silent'] as const).some(
+						(fault) => history(fault, host).longestBetween(from, from + 15) > 0,
+					),
 			),
 		acknowledged: () =>
 			name === 'all-clear'

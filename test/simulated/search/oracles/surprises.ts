@@ -34,7 +34,7 @@ function isInHeldRack({ history, hosts }: World, host: string): boolean {
 
 const announces = ({ text }: SentEvent) => /and evacuating at \S+, unless you run/.test(text);
 
-/** The news of somebody else's evacuation leaves an announcement standing, and says so. */
+/** The news of somebody else's evacuation says that the hold can still end, so it withdraws no announcement. */
 const upholds = ({ text }: SentEvent) => text.includes('If its hold ends, hostmonitor still');
 
 /** `sentAt` is when the request left the controller. */
