@@ -178,6 +178,9 @@ export function progressOfGroup(
 	const named = [...group.hosts, ...group.ended];
 	const hostsThatAre = hostsThatAreAmong(named, code, observed);
 	const back = hostsThatAre('back');
+	// A host can count as up while the cause of its alarm lasts, as with `agent-dead`.
+	const alarmed = new Set(triggers.filter((one) => one.code === code).flatMap(hostsOfTrigger));
+	if (back.some((host) => alarmed.has(host))) return { event, allClear: null };
 	// If the others are back for good, the hosts that are still down have faults of their own.
 	const isCauseRepaired = 2 * back.length >= named.length && hostsThatAre('returning').length === 0;
 	const down = new Set(isCauseRepaired ? [] : hostsThatAre('failed', 'returning'));
