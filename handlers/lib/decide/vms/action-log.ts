@@ -13,7 +13,7 @@ export type ActionLog = readonly VmAction[];
  * An outage is dated by its detection. An owner may have noticed the failure, and have reacted, up
  * to this much earlier.
  */
-const detectionMs = 60_000;
+export const detectionMs = 60_000;
 /**
  * Masakari locks a VM, evacuates it, and may stop it. These are the longest times between those
  * steps.

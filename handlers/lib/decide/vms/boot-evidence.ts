@@ -11,7 +11,7 @@ import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { vmConditionOf } from '../../model/vm-condition.ts';
 import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts';
-import { isStartedSince } from './action-log.ts';
+import { detectionMs, isStartedSince } from './action-log.ts';
 import type { VmReading } from './reading.ts';
 
 /**
@@ -72,9 +72,10 @@ export function judgeNewStops(
 		...stopped.flatMap(({ state, since }) => (state !== 'running' && since) || []),
 	);
 	// A VM that has run through the outage shows that the host has not rebooted. One that was
-	// started or moved there afterwards shows nothing.
+	// started or moved there afterwards shows nothing, and a start may have waited for the dead host.
 	const kept = running.filter(
-		({ id, arrivedAt = 0 }) => arrivedAt < at && !isStartedSince(logs.get(id) ?? [], at),
+		({ id, arrivedAt = 0 }) =>
+			arrivedAt < at && !isStartedSince(logs.get(id) ?? [], at - detectionMs),
 	);
 	// `stopped_at` is not Nova's date of the stop. It is when a reading first saw the VM stopped with
 	// the verdict `pending`, so a VM that is first seen stopped in this reading has none.
