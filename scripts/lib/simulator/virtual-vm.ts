@@ -38,6 +38,8 @@ export class VirtualVm {
 	readonly events = new Map<string, ActionEvent>();
 	/** Who really wants it stopped, whatever Nova shows. */
 	stopper: 'user' | 'guest' | null = null;
+	/** A host that it has left has carried out an old request for it. */
+	hasHadReplay = false;
 	/** The hosts on which it really runs. A copy whose writes Ceph has refused needs a reboot. */
 	readonly copies = new Map<string, { isBroken: boolean }>();
 

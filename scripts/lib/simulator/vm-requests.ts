@@ -120,6 +120,7 @@ export function requestOnVm(
 		if (vm.host === host || vm.state === 'deleted') return;
 		nova.touchAction(vm, request, { hasFailed: name !== 'stop' });
 		replay?.(nova, vm, host);
+		vm.hasHadReplay = true;
 		nova.cloud.journal.emit('change', host);
 	};
 	if (!nova.sendsHeartbeats(host)) nova.queuedRequests.push({ to: host, deliver: deliverLate });

@@ -6,7 +6,7 @@
 
 import type { World } from '../world/world.ts';
 import { oldCopiesOn, strayGuestAlertsOf } from './old-copies.ts';
-import { hasWrongBmc } from './questions.ts';
+import { hasWrongBmc, isReplayMisdated } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
 /** A host that has just come back gets three minutes for its nova-compute, and the check runs each minute. */
@@ -14,10 +14,11 @@ const maxUnalertedSeconds = 300;
 /** Some all-clears come only when the alert's cause has been gone for ten minutes. */
 const maxOutdatedSeconds = 720;
 
-const excusesOfAlerts = ({ history }: World, host: string): Excuses => ({
-	'no-quorum': () => !history('quorum').isTrue,
-	'openstack-is-away': () => !history('vms-readable').isTrue,
-	acknowledged: () => history('acknowledged', host).was(),
+const excusesOfAlerts = (world: World, host: string): Excuses => ({
+	'no-quorum': () => !world.history('quorum').isTrue,
+	'openstack-is-away': () => !world.history('vms-readable').isTrue,
+	'nova-clock-is-behind': () => oldCopiesOn(world, host).some((vm) => isReplayMisdated(world, vm)),
+	acknowledged: () => world.history('acknowledged', host).was(),
 });
 
 /** A host that is cut off from everything looks like a dead one, and its copies reach no disk. */

@@ -116,3 +116,15 @@ export function isQuorumLossExcused(world: World): boolean {
 /** Whether Masakari is set to leave this VM on a failed host. */
 export const isUnmarked = ({ cloud }: World, { isHaEnabled }: Outage['vm']): boolean =>
 	!cloud.engine.evacuatesAll && !isHaEnabled;
+
+/** Only Nova's dates tell a request that a host has just replayed from one of an earlier outage. */
+export const isReplayMisdated = ({ history }: World, vm: VirtualVm): boolean =>
+	vm.hasHadReplay && history('nova-clock-behind').was();
+
+/** Whether the page about a replayed request has named the VM. That page is about the VM's old host. */
+export const isReplayPaged = ({ events }: World, vm: VirtualVm): boolean =>
+	events.some(({ code, text }) => code === 'evacuated-twice' && text.includes(`(${vm.id})`));
+
+/** Whether a replay has stopped the VM on this host, which is not the host that the page is about. */
+export const isDownByPagedReplay = (world: World, vm: VirtualVm, host: string): boolean =>
+	vm.hasHadReplay && vm.host === host && vm.status === 'SHUTOFF' && isReplayPaged(world, vm);

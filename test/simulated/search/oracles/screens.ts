@@ -2,7 +2,7 @@
 
 import type { HostOnScreens } from '../screens.ts';
 import type { SentEvent, World } from '../world/world.ts';
-import { hasWrongBmc } from './questions.ts';
+import { hasWrongBmc, isDownByPagedReplay } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 /** A screen may lag this far behind the truth. It is judged only if Nova was readable for that long. */
@@ -35,11 +35,14 @@ const contradictions: Record<string, (world: World, shown: HostOnScreens) => boo
 	'status-hides-guest': (_, { hidden }) => hidden.some(({ code }) => code === 'evacuated-twice'),
 	'vms-lists-running': (world, { host, downVms }) =>
 		downVms.length > 0 && haveAllVmsMoved(world, host),
-	'vms-omits-down': ({ downVms: truth, history, now }, { host, downVms }) =>
-		history('stopped', host).age > lagSeconds &&
-		[...truth].some(
+	'vms-omits-down': (world, { host, downVms }) =>
+		world.history('stopped', host).age > lagSeconds &&
+		[...world.downVms].some(
 			([vm, { since }]) =>
-				vm.host === host && since < now - lagSeconds && !downVms.some(({ id }) => id === vm.id),
+				vm.host === host &&
+				since < world.now - lagSeconds &&
+				!downVms.some(({ id }) => id === vm.id) &&
+				!isDownByPagedReplay(world, vm, host),
 		),
 	'history-outcome': (world, { host, outage }) => {
 		if (!outage || !standingRecovery(world, host)) return false;

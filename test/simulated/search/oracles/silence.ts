@@ -6,8 +6,11 @@ import {
 	hasWrongBmc,
 	isOnHold,
 	isQuorumLossExcused,
+	isReplayMisdated,
+	isReplayPaged,
 	isUnmarked,
 	type Outage,
+	outagesOf,
 } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
@@ -38,10 +41,7 @@ export function watchSilence(world: World, verdicts: Verdicts, outage: Outage): 
 	const { history, nova, now } = world;
 	const { vm, host, since } = outage;
 	const sources = nova.evacuations.flatMap((move) => (move.vm === vm ? [move.from] : []));
-	// The page about a replayed request names the VM, and its old host.
-	const isNamed = ({ code, text }: SentEvent) =>
-		code === 'evacuated-twice' && text.includes(`(${vm.id})`);
-	const isOfSource = vm.status === 'ERROR' || world.events.some(isNamed);
+	const isOfSource = vm.status === 'ERROR' || isReplayPaged(world, vm);
 	const hosts = [host, vm.host, ...(isOfSource ? sources : [])];
 	const isNovaReadable = !history('nova-unreadable').isTrue && !history('nova-times-out').isTrue;
 	const isStoppedInNova = isNovaReadable && vm.status === 'SHUTOFF' && nova.canStartVms(vm.host);
@@ -96,6 +96,12 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 	const isShutDownInPause = history('pause').isTrue && history('shut-down', host).was(age + 1);
 	return {
 		'no-quorum': () => isQuorumLossExcused(world),
+		// Nothing but Nova's log shows a replayed stop, because the VM's host has not failed.
+		'openstack-is-away': () =>
+			outage.vm.hasHadReplay &&
+			!history('vms-readable').isTrue &&
+			outagesOf(world, host).length === 0,
+		'nova-clock-is-behind': () => isReplayMisdated(world, outage.vm),
 		// It needs no page, but an event must have named it.
 		'unmarked-vm': () =>
 			isUnmarked(world, outage.vm) &&

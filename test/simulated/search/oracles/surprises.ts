@@ -48,7 +48,9 @@ export function judgeNotice(
 	const { history, events } = world;
 	if ((action !== 'power-off' && action !== 'block') || !hasTimeLimit(world)) return;
 	const { age } = history('without-disks', host);
-	const isRepeated = history('power-off-sent', host).was(age) || history('block', host).was(age);
+	const isRepeated = (['power-off-sent', 'block', 'report'] as const).some((name) =>
+		history(name, host).was(age),
+	);
 	if (isRepeated || !isInHeldRack(world, host)) return;
 	const alerts = events.filter(
 		(event) => event.kind.startsWith('host-') && event.hosts.includes(host) && !upholds(event),

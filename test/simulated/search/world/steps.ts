@@ -230,11 +230,11 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 			world.nova.answerSeconds = 0;
 		});
 	},
-	'nova-clock-wrong': ({ nova }, _, { seconds = 0 }) => {
-		nova.clockErrorSeconds += seconds;
-		return () => {
-			nova.clockErrorSeconds -= seconds;
-		};
+	'nova-clock-wrong': (world, _, { seconds = 0 }) => {
+		world.nova.clockErrorSeconds += seconds;
+		return holding(world, seconds < -600 ? [world.history('nova-clock-behind')] : [], () => {
+			world.nova.clockErrorSeconds -= seconds;
+		});
 	},
 	'rabbitmq-away': outageOf('rabbitmq-away'),
 	'masakari-away': outageOf('masakari-away'),
