@@ -227,6 +227,12 @@ export function isInForce({ until }: Override, now: EpochMs): boolean {
 	return until === undefined || now - timersMs.clockSkew < until;
 }
 
+export type MissingReserves = Annotations['no-spare'][string]['value'];
+
+/** Returns what the check `masakari` has last found. */
+export const storedMissingReserves = ({ annotations }: Stored): MissingReserves =>
+	annotations['no-spare']['masakari']?.value ?? { version: 1, segments: [] };
+
 export const pausesInForce = ({ stored, now }: Pick<World, 'stored' | 'now'>): Override[] =>
 	Object.values(stored.paused?.value.pauses ?? {}).filter((pause) => isInForce(pause, now));
 

@@ -4,20 +4,19 @@
  */
 
 import { currentSnapshots, vectorsOf } from '#core/decide/network/snapshot.ts';
-import type { Annotations } from '#core/model/annotations.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import type { SegmentHost } from '#core/model/openstack.ts';
-import type { Stored, World } from '#core/model/world.ts';
+import {
+	type MissingReserves,
+	type Stored,
+	storedMissingReserves,
+	type World,
+} from '#core/model/world.ts';
 import { levels } from '../../../model/finding.ts';
 import { finding } from '../findings.ts';
 
 type Observed = Pick<World, 'settings' | 'reads' | 'stored'> & Partial<Pick<World, 'services'>>;
-type MissingReserves = Annotations['no-spare'][string]['value'];
-
-/** Returns what the check `masakari` has last found. */
-export const storedMissingReserves = ({ annotations }: Stored): MissingReserves =>
-	annotations['no-spare']['masakari']?.value ?? { version: 1, segments: [] };
 
 /** If Nova was not read, what it last said about a reserved host still holds. */
 export function decideMissingReserves(
