@@ -6,7 +6,7 @@
 
 import type { World } from '../world/world.ts';
 import { oldCopiesOn, strayGuestAlertsOf } from './old-copies.ts';
-import { hasWrongBmc, isReplayMisdated } from './questions.ts';
+import { hasWrongBmc, isReplayMisdated, isReplayUnlisted } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
 /** A host that has just come back gets three minutes for its nova-compute, and the check runs each minute. */
@@ -18,6 +18,10 @@ const excusesOfAlerts = (world: World, host: string): Excuses => ({
 	'no-quorum': () => !world.history('quorum').isTrue,
 	'openstack-is-away': () => !world.history('vms-readable').isTrue,
 	'nova-clock-is-behind': () => oldCopiesOn(world, host).some((vm) => isReplayMisdated(world, vm)),
+	// Nova keeps no record of a deleted VM's evacuation.
+	'history-lost-with-kv': () =>
+		world.history('kv-lost').beganAt > world.history('report', host).beganAt &&
+		oldCopiesOn(world, host).every((vm) => vm.state === 'deleted' || isReplayUnlisted(world, vm)),
 	acknowledged: () => world.history('acknowledged', host).was(),
 });
 

@@ -121,6 +121,13 @@ export const isUnmarked = ({ cloud }: World, { isHaEnabled }: Outage['vm']): boo
 export const isReplayMisdated = ({ history }: World, vm: VirtualVm): boolean =>
 	vm.hasHadReplay && history('nova-clock-behind').was();
 
+/** A replay is looked for only on a host whose list of VMs is still in KV. */
+export const isReplayUnlisted = ({ history, nova }: World, vm: VirtualVm): boolean =>
+	vm.hasHadReplay &&
+	nova.evacuations.some(
+		(move) => move.vm === vm && history('kv-lost').beganAt > history('report', move.from).beganAt,
+	);
+
 /** Whether the page about a replayed request has named the VM. That page is about the VM's old host. */
 export const isReplayPaged = ({ events }: World, vm: VirtualVm): boolean =>
 	events.some(({ code, text }) => code === 'evacuated-twice' && text.includes(`(${vm.id})`));

@@ -8,6 +8,7 @@ import {
 	isQuorumLossExcused,
 	isReplayMisdated,
 	isReplayPaged,
+	isReplayUnlisted,
 	isUnmarked,
 	type Outage,
 	outagesOf,
@@ -110,7 +111,8 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 			(history('maintenance', host).isTrue || isShutDownInPause) && !isOurs,
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		acknowledged: () => history('acknowledged', host).was(age),
-		'history-lost-with-kv': () => hasLostItsHistory(world, host, since),
+		'history-lost-with-kv': () =>
+			hasLostItsHistory(world, host, since) || isReplayUnlisted(world, outage.vm),
 		'reboot-of-a-server-in-maintenance': () =>
 			controllers.includes(host) &&
 			// That of its shutdown lasts until its own check has run again.
