@@ -179,8 +179,11 @@ export function progressOfGroup(
 	const hostsThatAre = hostsThatAreAmong(named, code, observed);
 	const back = hostsThatAre('back');
 	// A host can count as up while the cause of its alarm lasts, as with `agent-dead`.
-	const alarmed = new Set(triggers.filter((one) => one.code === code).flatMap(hostsOfTrigger));
-	if (back.some((host) => alarmed.has(host))) return { event, allClear: null };
+	const own = triggers.filter((one) => one.kind === kind && one.code === code);
+	const alarmed = new Set(own.flatMap(hostsOfTrigger));
+	const repaired = new Set(back.filter((host) => !alarmed.has(host)));
+	if (repaired.size < back.length)
+		return { event: withEnded(event, (h) => repaired.has(h), { mayClose: false }), allClear: null };
 	// If the others are back for good, the hosts that are still down have faults of their own.
 	const isCauseRepaired = 2 * back.length >= named.length && hostsThatAre('returning').length === 0;
 	const down = new Set(isCauseRepaired ? [] : hostsThatAre('failed', 'returning'));

@@ -11,7 +11,7 @@ import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { vmConditionOf } from '../../model/vm-condition.ts';
 import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts';
-import { detectionMs, isStartedSince } from './action-log.ts';
+import { type ActionLog, detectionMs, isStartedSince } from './action-log.ts';
 import type { VmReading } from './reading.ts';
 
 /**
@@ -72,10 +72,9 @@ export function judgeNewStops(
 		...stopped.flatMap(({ state, since }) => (state !== 'running' && since) || []),
 	);
 	// A VM that has run through the outage shows that the host has not rebooted. One that was
-	// started or moved there afterwards shows nothing, and a start may have waited for the dead host.
+	// started or moved there afterwards shows nothing.
 	const kept = running.filter(
-		({ id, arrivedAt = 0 }) =>
-			arrivedAt < at && !isStartedSince(logs.get(id) ?? [], at - detectionMs),
+		({ id, arrivedAt = 0 }) => arrivedAt < at && !isStartedSince(logs.get(id) ?? [], at),
 	);
 	// `stopped_at` is not Nova's date of the stop. It is when a reading first saw the VM stopped with
 	// the verdict `pending`, so a VM that is first seen stopped in this reading has none.
@@ -86,8 +85,10 @@ export function judgeNewStops(
 		// After a boot, nova-compute finds all its stopped VMs within `powerStateSync`, a minute.
 		// The verdict waits twice as long.
 		if (Math.abs(now - lastStopAt) < 2 * timersMs.powerStateSync) return 'pending';
-		// A VM that has changed since the outage may have been started, unless its log was read.
-		const proven = kept.filter(({ id, updatedAt = 0 }) => updatedAt < at || logs.has(id));
+		// A VM that has changed since the outage may have been started, unless its log shows no start.
+		// One from just before the outage was detected may have waited for the dead host.
+		const hasNoStart = (log?: ActionLog) => !!log && !isStartedSince(log, at - detectionMs);
+		const proven = kept.filter((vm) => (vm.updatedAt ?? 0) < at || hasNoStart(logs.get(vm.id)));
 		return hasOutlastedOutage && proven.length >= stopped.length ? 'guest' : 'unclear';
 	}
 	// No VM is proven to have kept running. But these have a task, or have been started since the
