@@ -128,10 +128,15 @@ export const isReplayUnlisted = ({ history, nova }: World, vm: VirtualVm): boole
 		(move) => move.vm === vm && history('kv-lost').beganAt > history('report', move.from).beganAt,
 	);
 
-/** Whether the page about a replayed request has named the VM. That page is about the VM's old host. */
-export const isReplayPaged = ({ events }: World, vm: VirtualVm): boolean =>
-	events.some(({ code, text }) => code === 'evacuated-twice' && text.includes(`(${vm.id})`));
+const pagesNaming = ({ events }: World, vm: VirtualVm) =>
+	events.filter(({ code, text }) => code === 'evacuated-twice' && text.includes(`(${vm.id})`));
 
-/** Whether a replay has stopped the VM on this host, which is not the host that the page is about. */
+/** Whether the page about a replayed request has named the VM. That page is about the VM's old host. */
+export const isReplayPaged = (world: World, vm: VirtualVm): boolean =>
+	pagesNaming(world, vm).length > 0;
+
+/** Whether a replay has stopped the VM, and the page that says so is about another host than this one. */
 export const isDownByPagedReplay = (world: World, vm: VirtualVm, host: string): boolean =>
-	vm.hasHadReplay && vm.host === host && vm.status === 'SHUTOFF' && isReplayPaged(world, vm);
+	vm.hasHadReplay &&
+	vm.status === 'SHUTOFF' &&
+	pagesNaming(world, vm).some(({ hosts }) => !hosts.includes(host));
