@@ -140,3 +140,11 @@ export const isDownByPagedReplay = (world: World, vm: VirtualVm, host: string): 
 	vm.hasHadReplay &&
 	vm.status === 'SHUTOFF' &&
 	pagesNaming(world, vm).some(({ hosts }) => !hosts.includes(host));
+
+/** Whether an operator has ended the page which said that a replayed stop would power this VM off. */
+export const isReplayAcknowledged = (world: World, vm: VirtualVm): boolean =>
+	vm.hasHadReplay &&
+	vm.status === 'SHUTOFF' &&
+	pagesNaming(world, vm).some(({ at, hosts }) =>
+		hosts.some((host) => world.history('acknowledged', host).beganAt > at),
+	);

@@ -6,6 +6,7 @@ import {
 	hasWrongBmc,
 	isOnHold,
 	isQuorumLossExcused,
+	isReplayAcknowledged,
 	isReplayMisdated,
 	isReplayPaged,
 	isReplayUnlisted,
@@ -110,7 +111,8 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 		'pause-or-maintenance': () =>
 			(history('maintenance', host).isTrue || isShutDownInPause) && !isOurs,
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
-		acknowledged: () => history('acknowledged', host).was(age),
+		acknowledged: () =>
+			history('acknowledged', host).was(age) || isReplayAcknowledged(world, outage.vm),
 		'history-lost-with-kv': () =>
 			hasLostItsHistory(world, host, since) || isReplayUnlisted(world, outage.vm),
 		'reboot-of-a-server-in-maintenance': () =>
