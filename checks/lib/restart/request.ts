@@ -1,11 +1,13 @@
 /** Asks Nova to start or evacuate one VM, after a last look at it, and waits for the result. */
 
+import { readEventsOf } from '#core/act/read-vms.ts';
 import { isByOwner, stopCauseIn } from '#core/decide/vms/action-log.ts';
 import {
 	currentEvacuations,
 	isBeingEvacuated,
 	openEvacuationsOf,
 } from '#core/decide/vms/evacuations.ts';
+import { withReason } from '#core/decide/vms/refusals.ts';
 import type { Obstacle } from '#core/decide/vms/restart.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
 import { reasons } from '#core/messages/reasons.ts';
@@ -81,9 +83,8 @@ export async function readLastObjection(
 	if (!all.ok) return failedInNova(all);
 	const records = currentEvacuations(all.value, of.list);
 	if (isByOwner(stopCauseIn(log.value, vm.since ?? of.list.at))) return { kind: 'gone' };
-	const isOfVm = (record: Evacuation) => record.vm === vm.id;
 	const statusesOf = (all: readonly Evacuation[]) =>
-		all.filter(isOfVm).map(({ id, status }) => [id, status]);
+		all.filter((record) => record.vm === vm.id).map(({ id, status }) => [id, status]);
 	// An attempt that has begun or failed since the plan may have left a guest.
 	if (!isSameJson(statusesOf(records), statusesOf(of.reading?.evacuations ?? []))) return 'changed';
 	if (!isEvacuation) return isBeingEvacuated(shown.value, records) ? 'changed' : null;
@@ -96,19 +97,11 @@ export async function readLastObjection(
 /** Returns the destination of a VM's current rebuild, if Nova has that host down. */
 async function readDeadDestination({ vm, of }: Step, { nova }: RestartContext) {
 	const records = await nova.readEvacuations(of.list.name);
-	const open = records.ok
-		? openEvacuationsOf(vm.id, currentEvacuations(records.value, of.list))
-		: [];
+	if (!records.ok) return null;
+	const open = openEvacuationsOf(vm.id, currentEvacuations(records.value, of.list));
 	const destination = open.find(({ to }) => to !== null)?.to;
 	const service = destination ? await nova.readService(destination) : null;
 	return service?.ok && service.value && !service.value.isUp ? service.value.host : null;
-}
-
-/** Returns where the VM's newest evacuation has failed, unless the plan already had that record. */
-function newlyFailedDestination({ vm, of }: Step, records: readonly Evacuation[]): string | null {
-	const newest = records.find((record) => record.vm === vm.id);
-	const isKnown = of.reading?.evacuations.some(({ id }) => id === newest?.id);
-	return newest?.status === 'failed' && !isKnown ? newest.to : null;
 }
 
 type Result = Outcome | 'arrived-stopped';
@@ -116,7 +109,7 @@ type Result = Outcome | 'arrived-stopped';
 /** Returns what has become of a request. `idle`: Nova shows neither work nor a result. */
 async function readResult(
 	step: Step,
-	{ nova }: RestartContext,
+	{ nova, clock }: RestartContext,
 ): Promise<Result | 'working' | 'idle'> {
 	const { of, decision } = step;
 	const read = await nova.readVm(step.vm.id);
@@ -131,9 +124,10 @@ async function readResult(
 		if (!records.ok) return 'working';
 		const current = currentEvacuations(records.value, of.list);
 		if (isBeingEvacuated(vm, current)) return 'working';
-		// Only a refused claim fails without setting the VM to `ERROR`.
-		const refuser = vm.status !== 'ERROR' && newlyFailedDestination(step, current);
-		if (refuser) return stillDown({ kind: 'fault', fault: reasons.vmRefused(refuser) });
+		// Nova makes a record before it accepts a request, so the newest is no earlier attempt's.
+		const last = current.find((record) => record.vm === vm.id);
+		if (last?.to && withReason(last, await readEventsOf(last, nova), clock.now()).isRefused)
+			return stillDown({ kind: 'fault', fault: reasons.vmRefused(last.to) });
 	} else if (condition === 'running') return { kind: 'running', host };
 	else if (condition === 'stopped' && isEvacuation) return 'arrived-stopped';
 	if (vm.status !== 'ERROR' || !fault) return 'idle';

@@ -10,8 +10,8 @@ import { searchesLocks } from '../decide/vms/masakari-activity.ts';
 import {
 	departuresIn,
 	mayHaveOldRequests,
+	mayShowReplay,
 	replayedActionOf,
-	vmsWithPossibleReplay,
 } from '../decide/vms/old-requests.ts';
 import type { Circumstances, VmReading } from '../decide/vms/reading.ts';
 import { mayBeRefused, requestsOf, withReason } from '../decide/vms/refusals.ts';
@@ -83,7 +83,7 @@ async function readElsewhere(
 }
 
 /** Returns null if Nova may answer later, and no event if it will never show them to us. */
-async function readEventsOf(record: Evacuation, nova: Nova): Promise<ActionEvent[] | null> {
+export async function readEventsOf(record: Evacuation, nova: Nova): Promise<ActionEvent[] | null> {
 	const afterFailure = ({ status = 500 }: NovaFailure) => (status < 500 ? [] : null);
 	const log = await nova.readActions(record.vm);
 	if (!log.ok) return afterFailure(log);
@@ -195,7 +195,7 @@ export async function readVms(
 	const logged = new Set([
 		...nextToStart(list, context),
 		...logsToRead(list, reading, circumstances),
-		...vmsWithPossibleReplay(departures, list),
+		...departures.filter(mayShowReplay(list, found.service, circumstances)).map(({ vm }) => vm),
 	]);
 	const logs = await readEach(
 		[...logged].filter((id) => elsewhere.get(id) !== null),

@@ -8,11 +8,11 @@
  */
 
 import type { EpochMs } from '../../base/time.ts';
-import type { Evacuation, VmAction } from '../../model/openstack.ts';
+import type { ComputeService, Evacuation, VmAction } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { VmList } from '../../model/vm-list.ts';
 import { type ActionLog, isBefore } from './action-log.ts';
-import type { VmReading } from './reading.ts';
+import type { Circumstances, VmReading } from './reading.ts';
 
 /**
  * nova-compute starts a guest for the first kind, and stores a wrong state for the second, before it
@@ -41,11 +41,17 @@ export const departuresIn = (records: readonly Evacuation[], list: VmList): Evac
 export const mayHaveOldRequests = ({ has_unread_queue, heard_at }: VmList): boolean =>
 	!!has_unread_queue || heard_at === undefined;
 
-/** Returns the VMs whose action logs can show by now that the host has taken an old request. */
-export const vmsWithPossibleReplay = (departures: readonly Evacuation[], list: VmList): string[] =>
-	departures.flatMap(({ vm, status }) =>
-		status === 'completed' || list.heard_at !== undefined ? vm : [],
-	);
+/**
+ * Whether a VM's action log can show by now that the host has taken an old request. A rebuild that
+ * ends after nova-compute's start overwrites `completed`, so a later change of the service counts too.
+ * It does not while Nova is busy evacuating, nor for a blocked host, whose heartbeats may never stop.
+ */
+export const mayShowReplay =
+	(list: VmList, { updatedAt }: ComputeService, { recovery, blockedAt }: Circumstances) =>
+	({ status, createdAt = Infinity }: Evacuation): boolean =>
+		status === 'completed' ||
+		list.heard_at !== undefined ||
+		(recovery === 'over' && blockedAt === undefined && (updatedAt ?? 0) > createdAt);
 
 /** Whether the host has yet to take its queue, or not all logs have been read since it did. */
 export function hasUnreadQueue(list: VmList, { departures = [], logs }: VmReading, now: EpochMs) {
