@@ -50,12 +50,15 @@ export const isSerious = (harm: Harm): boolean =>
 	seriousOracles.some((oracle) => harm.startsWith(`${oracle}/`)) &&
 	!needlessOnFailedHost.includes(harm);
 
+/** A fault that recurs counts as several. */
+const isSingleFault = ({ steps }: Story): boolean => steps.length === 1 && !steps[0]?.repeats;
+
 /**
  * Whether a harm fails the gate, and so cannot be an open fault. One fault must do no harm at all.
- * Several must do no serious harm, and end well if attended. A fault that recurs counts as several.
+ * Several must do no serious harm, and end well if attended.
  */
-export const isIntolerable = ({ harm, story: { steps } }: Case): boolean =>
-	(steps.length === 1 && !steps[0]?.repeats) || isSerious(harm) || harm.startsWith('bad-advice/');
+export const isIntolerable = ({ harm, story }: Case): boolean =>
+	isSingleFault(story) || isSerious(harm) || harm.startsWith('bad-advice/');
 
 /** Whether each verb can be given a place of its own, and no place stays empty. */
 function fillsPlaces(
@@ -72,7 +75,7 @@ function hasSameFaults(story: Story, known: KnownCase): boolean {
 	if (story.setup.fencing !== (known.fencing ?? story.setup.fencing)) return false;
 	// One fault alone must do no harm.
 	if (known.causes)
-		return story.steps.length > 1 && known.causes.some((verb) => verbsOf(story).includes(verb));
+		return !isSingleFault(story) && known.causes.some((verb) => verbsOf(story).includes(verb));
 	return (
 		featuresOf(story) === featuresOf(known.story) &&
 		fillsPlaces(verbsOf(story), known.verbs ?? verbsOf(known.story).map((verb) => [verb]))

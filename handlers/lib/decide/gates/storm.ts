@@ -61,8 +61,8 @@ export function stormHold(facts: HostFacts, context: PlanContext): Cause | null 
 }
 
 /**
- * Returns what the message about a held host says of its BMC. The controllers take turns at a BMC
- * that does not answer, and one controller's reading can expire before its next turn. Another's
+ * Returns what the message about a held host says of its BMC. The controllers take turns at a
+ * shared or silent device, and one controller's reading can expire before its next turn. Another's
  * then stands in, so that the message does not keep changing. Behind a dead PDU all readings can
  * expire, so a BMC of which no controller has a reading counts as silent, too.
  */
@@ -76,7 +76,7 @@ function lastBmcAnswer(host: string, context: PlanContext): BmcAnswer | null {
 	const isPolled = settings.fencing.mode !== 'none' && settings.mode === 'act';
 	const isOverdue =
 		isPolled && uptime - (graceStartOf(own) ?? uptime) > timers.powerReadingLifetime;
-	return answers.includes('nothing') || (answers.length === 0 && isOverdue) ? 'nothing' : null;
+	return answers.find((one) => one === 'nothing') ?? answers[0] ?? (isOverdue ? 'nothing' : null);
 }
 
 // The gate `gap`

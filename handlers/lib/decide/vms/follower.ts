@@ -15,7 +15,7 @@ import { heartbeatsKey } from '../host/heartbeats.ts';
 import { liveViews } from '../host/state.ts';
 
 /** The view of a dead controller outlives it, by minutes if the hub has had no leader meanwhile. */
-function isLost(name: string, { reads, settings }: World): boolean {
+export function isLost(name: string, { reads, settings }: World): boolean {
 	const hub = reads[settings.hub];
 	if (!hub?.ok) return false;
 	return hub.servers.has(name) ? !hub.liveVoters.has(name) : hub.nodes.get(name)?.health === 'down';

@@ -42,6 +42,7 @@ export const excuses = {
 	'guest-stops-just-after-its-move': vmLimits,
 	'all-guests-stop-after-an-outage': vmLimits,
 	'start-at-boot-is-not-logged': vmLimits,
+	'check-at-boot-is-not-logged': vmLimits,
 	'nova-clock-is-behind': vmLimits,
 	'deadline-passes-before-nova-confirms': vmLimits,
 

@@ -11,12 +11,13 @@ const [holdSeconds, windowSeconds, momentSeconds] = [330, 140, 30];
 const wasTrueAt = (periods: readonly Period[], at: number) =>
 	periods.some(({ from, to }) => from <= at && at <= to);
 
-/** A host is empty only if Nova says so, and gives it no VMs. */
+/** A host counts as empty only if Nova says so and gives it no VMs, and if it has failed before. */
 function hadVmsAt({ history, nova, downVms }: World, host: string, at: number): boolean {
 	const wasEnabled = (name: 'enable' | 'enabled-by-hand') =>
 		history(name, host).beganAt > history('report', host).beganAt &&
 		history(name, host).beganAt < at;
 	return (
+		!outagesOf({ history }, host).some(({ from }) => from < at) ||
 		history('nova-unreadable').longestBetween(at, at + 25) > 0 ||
 		wasEnabled('enable') ||
 		wasEnabled('enabled-by-hand') ||
@@ -51,7 +52,9 @@ function windowOf(world: World, host: string, other: string, at: number): number
 function wasRecoveredBefore({ history, setup }: World, host: string, at: number): boolean {
 	const { beganAt: reportedAt } = history('report', host);
 	const { isTrue: isOff, beganAt: offAt } = history('off', host);
-	return setup.fencing !== 'none' && isOff && offAt < reportedAt && reportedAt < at - 5;
+	// A block shows nothing about its power.
+	const isProven = setup.fencing !== 'none' && !history('blocked', host).isTrue;
+	return isProven && isOff && offAt < reportedAt && reportedAt < at - 5;
 }
 
 /**

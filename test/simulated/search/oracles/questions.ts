@@ -117,9 +117,23 @@ export function isQuorumLossExcused(world: World): boolean {
 export const isUnmarked = ({ cloud }: World, { isHaEnabled }: Outage['vm']): boolean =>
 	!cloud.engine.evacuatesAll && !isHaEnabled;
 
-/** Only Nova's dates tell a request that a host has just replayed from one of an earlier outage. */
-export const isReplayMisdated = ({ history }: World, vm: VirtualVm): boolean =>
-	vm.hasHadReplay && history('nova-clock-behind').was();
+/**
+ * Only Nova's dates tell a request that a host has just replayed from one of an earlier outage, and
+ * from one that was made after the evacuation.
+ */
+export function isReplayMisdated({ history, nova }: World, vm: VirtualVm): boolean {
+	const wasSetBackInOutageOf = (host: string) =>
+		history('stopped', host).periods.some(({ from, to }) =>
+			[history('report', host), history('nova-clock-set-back')].every(({ periods }) =>
+				periods.some(({ from: at }) => from <= at && at <= to),
+			),
+		);
+	return (
+		vm.hasHadReplay &&
+		(history('nova-clock-behind').was() ||
+			nova.evacuations.some((move) => move.vm === vm && wasSetBackInOutageOf(move.from)))
+	);
+}
 
 /** A replay is looked for only on a host whose list of VMs is still in KV. */
 export const isReplayUnlisted = ({ history, nova }: World, vm: VirtualVm): boolean =>

@@ -4,7 +4,7 @@
  */
 
 import type { Code, Finding } from '#checks/model/finding.ts';
-import type { Condition } from '../world/history.ts';
+import type { Condition, MachineCondition } from '../world/history.ts';
 import type { SentEvent, World } from '../world/world.ts';
 import {
 	type Claim,
@@ -35,6 +35,29 @@ function isLastAlertAcknowledged({ events, history }: World, host: string): bool
 	return history('acknowledged', host).beganAt > (alert?.at ?? Infinity) - maxAgeSeconds;
 }
 
+/** Whether nova-compute has just started, and lost its link in the minute in which it checks its VMs. */
+function isCheckOfVmsLate({ history, nova, now }: World, host: string): boolean {
+	const { beganAt: startedAt } = history('nova-compute', host);
+	const seconds = history('link-down', host, 'management').longestBetween(startedAt, now);
+	const { beganAt: lostAt } = history('link-down', host, 'management');
+	return (
+		// The controllers notice a loss that hits them too.
+		history('hub').age > now - startedAt &&
+		seconds > 0 &&
+		seconds < nova.downSeconds &&
+		lostAt < startedAt + 60 &&
+		now < startedAt + confirmationSeconds
+	);
+}
+
+/** Whether the BMC of a host that has not booted could not say "off" when old gossip revived it. */
+function isGossipIrrefutable({ history }: World, host: string, at: number): boolean {
+	const secondsOf = (name: MachineCondition) => history(name, host).longestBetween(at, at + 15);
+	const hasOnlyPower = secondsOf('running') === 0 && secondsOf('off') === 0;
+	const isUnreadable = secondsOf('bmc-too-slow') > 0 || secondsOf('bmc-silent') > 0;
+	return hasOnlyPower || (history('boot', host).beganAt < at && isUnreadable);
+}
+
 function excusesFor(world: World, name: string, host: string, { code, text }: Statement): Excuses {
 	const { history } = world;
 	const downSeconds = Math.max(
@@ -58,17 +81,16 @@ function excusesFor(world: World, name: string, host: string, { code, text }: St
 			name === 'running-vms-called-down' &&
 			text.includes('may have I/O errors') &&
 			world.nova.resumesVms &&
-			history('unblock', host).was() &&
-			history('boot', host).beganAt < history('unblock', host).beganAt + maxAgeSeconds &&
-			history('nova-compute', host).beganAt > history('unblock', host).beganAt,
+			history('blocked', host).periods.some(
+				({ to }) =>
+					history('boot', host).beganAt < to + maxAgeSeconds &&
+					history('nova-compute', host).beganAt > to,
+			),
+		'check-at-boot-is-not-logged': () => name === 'all-clear' && isCheckOfVmsLate(world, host),
 		'bmc-cannot-refute-gossip': () =>
 			name === 'vms-run-twice' &&
-			history('old-gossip', host).periods.some(
-				({ from }) =>
-					history('boot', host).beganAt < from &&
-					(['bmc-too-slow', 'bmc-silent'] as const).some(
-						(fault) => history(fault, host).longestBetween(from, from + 15) > 0,
-					),
+			history('old-gossip', host).periods.some(({ from }) =>
+				isGossipIrrefutable(world, host, from),
 			),
 		acknowledged: () =>
 			name === 'all-clear'

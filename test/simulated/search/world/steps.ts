@@ -231,10 +231,13 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		});
 	},
 	'nova-clock-wrong': (world, _, { seconds = 0 }) => {
-		world.nova.clockErrorSeconds += seconds;
-		return holding(world, seconds < -600 ? [world.history('nova-clock-behind')] : [], () => {
-			world.nova.clockErrorSeconds -= seconds;
-		});
+		const moveBy = (step: number) => {
+			world.nova.clockErrorSeconds += step;
+			if (step < 0) world.history('nova-clock-set-back').mark();
+		};
+		moveBy(seconds);
+		const conditions = seconds < -600 ? [world.history('nova-clock-behind')] : [];
+		return holding(world, conditions, () => moveBy(-seconds));
 	},
 	'rabbitmq-away': outageOf('rabbitmq-away'),
 	'masakari-away': outageOf('masakari-away'),
