@@ -21,7 +21,7 @@ import {
 import { isDrained } from '../host/drained.ts';
 import { fencingStatusOf, isContradicted } from '../host/fencing-status.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
-import { isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
+import { isHeldBy, isLastKnownFailed, isSeenAlive, phaseOf } from '../host/state.ts';
 import {
 	blockingVoters,
 	collectVotes,
@@ -330,6 +330,9 @@ function unreadableKeyHold(
 export const votesOnRecovery = (host: string, world: World): Votes =>
 	collectVotes(world, ({ hosts }) => {
 		const state = hosts.get(host);
+		// Only views record a gap, so a controller that has lost its view depends on this vote, also
+		// while its peers have yet to resume their cycles.
+		if (isHeldBy(state, 'gap')) return 'no';
 		// A controller that cannot evaluate the host now abstains, unless it last saw the host alive.
 		// In that case it keeps voting no.
 		if (state && phaseOf(state) === 'unknown' && !isSeenAlive(state)) return 'abstain';

@@ -106,13 +106,7 @@ export function decideSnapshot(
 		if (hasDisappeared) after.set(host, state === 'left' ? 'left' : 'vanished');
 	}
 	const { addresses, moving } = decideAddresses(previous, reading, probes, now);
-	const hosts: Record<SnapshotList, Record<string, string>> = {
-		up: {},
-		down: {},
-		left: {},
-		vanished: {},
-		unknown: {},
-	};
+	const hosts: Record<SnapshotList, Record<string, string>> = structuredClone(emptySnapshot);
 	for (const [host, state] of [...after].sort(([a], [b]) => (a < b ? -1 : 1))) {
 		hosts[state][host] = addresses[host] ?? '';
 	}

@@ -9,7 +9,9 @@ import {
 	healthyExcept,
 	healthyHosts,
 	planAfter,
+	planAfterTimeline,
 	plannedNotifications,
+	uptime,
 	viewOf,
 	type WorldSpec,
 	withViews,
@@ -36,6 +38,19 @@ const worldWithoutStorage = worldOf({
 const sawAliveView = plan(
 	withViews(worldWithoutStorage, { c1: yesView, c9: peerView({ hosts: healthyHosts }) }),
 ).view;
+/** A controller that held n1 after a gap, and has been unable to read storage for this long. */
+const heldAfterGap = (seconds: number) => {
+	const [peer, hubOutage] = [
+		{ ...dead, self: 'c9' },
+		{ began: uptime - 100, ended: uptime - 5 },
+	];
+	const withoutStorage = { ...peer, unreadable: ['storage'] };
+	return planAfterTimeline([
+		[0, { ...peer, hubOutage }],
+		[10, withoutStorage],
+		[10 + seconds, withoutStorage],
+	]).view;
+};
 const otherAndUnreadable = { ...storageUnreadable, digest: 'other' };
 const aliveInGossip = peerView(healthyExcept({ n1: 'alive/alive/alive' }));
 const storm = viewOf(healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }));
@@ -53,6 +68,16 @@ for (const [what, others, isReported] of [
 		'both others cannot evaluate it now, and saw it alive before that (I1)',
 		{ c2: sawAliveView, c3: sawAliveView },
 		false,
+	],
+	[
+		'the only other one held it after a gap, and has just lost storage',
+		{ c2: heldAfterGap(10) },
+		false,
+	],
+	[
+		'the only other one held it after a gap, and lost storage long ago',
+		{ c2: heldAfterGap(300) },
+		true,
 	],
 	['one cannot read storage and one sees it healthy', { c2: storageUnreadable, c3: noView }, false],
 	['one has another configuration', { c2: yesView, c3: otherConfiguration }, true],
