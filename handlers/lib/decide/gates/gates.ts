@@ -328,11 +328,12 @@ function unreadableKeyHold(
 
 /** Returns the votes on recovering a host that is failed for this controller. */
 export const votesOnRecovery = (host: string, world: World): Votes =>
-	collectVotes(world, ({ hosts }) => {
+	collectVotes(world, ({ hosts, gaps }) => {
 		const state = hosts.get(host);
 		// Only views record a gap, so a controller that has lost its view depends on this vote, also
-		// while its peers have yet to resume their cycles.
-		if (isHeldBy(state, 'gap')) return 'no';
+		// while its peers cannot evaluate the host. An ended gap leaves a view after `stormCooldown`.
+		const hasEndedGap = Object.values(gaps).some((all) => all.some(({ ended }) => ended !== null));
+		if (hasEndedGap && isHeldBy(state, 'gap')) return 'no';
 		// A controller that cannot evaluate the host now abstains, unless it last saw the host alive.
 		// In that case it keeps voting no.
 		if (state && phaseOf(state) === 'unknown' && !isSeenAlive(state)) return 'abstain';

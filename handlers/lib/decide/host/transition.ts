@@ -217,11 +217,8 @@ function unknownState({ host, last = emptyState, incident }: HostFacts, world: W
 	const hasLeft = Object.values(world.snapshots).some(({ left }) => host in left);
 	const isGone = hasLeft || hasVanished(host, world) || incident?.forgotten;
 	const isOver = isReported ? isGone : !incident && wasClosedSinceFailure(host, last, world);
+	const lastKnown = isOver ? emptyState : { ...last, holds: isReported ? [] : last.holds };
 	const undecidedSince = last.undecidedSince ?? world.uptime;
-	// The hold `gap` goes on voting no, so it must end as it would have for a decided host.
-	const hasGapEnded = world.uptime - undecidedSince >= timers.stormCooldown;
-	const holds = last.holds.filter(({ gate }) => !isReported && !(gate === 'gap' && hasGapEnded));
-	const lastKnown = isOver ? emptyState : { ...last, holds };
 	// `answersProbe` makes the other controllers hold the host (the gate `alive`), so an old answer
 	// must not be kept.
 	return { ...lastKnown, undecidedSince, answersProbe: false };
