@@ -59,8 +59,10 @@ export const excuses = {
 
 	// Proofs
 	'no-proof': notPoweredOff,
+	'unfenced-host-runs-unseen': knownLimits,
 	'switched-on-after-its-power-off': notPoweredOff,
 	'blocked-host-may-be-cut-off': 'docs/runbook.md#host-blocked',
+	'blocked-host-is-cut-off-again': 'docs/reference/edge-cases.md#blocks-in-ceph',
 	'unblock-needs-ceph': 'docs/ceph-block.md#lift-a-block',
 	'kdump-needs-nova': kdump,
 	'outage-began-before-the-panic': kdump,

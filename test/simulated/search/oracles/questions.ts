@@ -123,9 +123,9 @@ export const isUnmarked = ({ cloud }: World, { isHaEnabled }: Outage['vm']): boo
  */
 export function isReplayMisdated({ history, nova }: World, vm: VirtualVm): boolean {
 	const wasSetBackInOutageOf = (host: string) =>
-		history('stopped', host).periods.some(({ from, to }) =>
+		history('heard', host).periods.some(({ to: lostAt }, i, all) =>
 			[history('report', host), history('nova-clock-set-back')].every(({ periods }) =>
-				periods.some(({ from: at }) => from <= at && at <= to),
+				periods.some(({ from: at }) => lostAt <= at && at <= (all[i + 1]?.from ?? Infinity) + 60),
 			),
 		);
 	return (

@@ -104,6 +104,12 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 			!history('vms-readable').isTrue &&
 			outagesOf(world, host).length === 0,
 		'nova-clock-is-behind': () => isReplayMisdated(world, outage.vm),
+		'check-at-boot-is-not-logged': () => {
+			const { isTrue, beganAt } = history('rabbitmq-away');
+			const { beganAt: startedAt } = history('nova-compute', host);
+			const isInFirstMinute = since < startedAt && startedAt < beganAt && beganAt < startedAt + 60;
+			return isTrue && isInFirstMinute && history('shut-down', host).was(age + 60);
+		},
 		// It needs no page, but an event must have named it.
 		'unmarked-vm': () =>
 			isUnmarked(world, outage.vm) &&

@@ -50,12 +50,13 @@ function isCheckOfVmsLate({ history, nova, now }: World, host: string): boolean 
 	);
 }
 
-/** Whether the BMC of a host that has not booted could not say "off" when old gossip revived it. */
+/** Whether the BMC of a host that has not booted could not say "off", or was not asked, when old gossip revived it. */
 function isGossipIrrefutable({ history }: World, host: string, at: number): boolean {
 	const secondsOf = (name: MachineCondition) => history(name, host).longestBetween(at, at + 15);
 	const hasOnlyPower = secondsOf('running') === 0 && secondsOf('off') === 0;
 	const isUnreadable = secondsOf('bmc-too-slow') > 0 || secondsOf('bmc-silent') > 0;
-	return hasOnlyPower || (history('boot', host).beganAt < at && isUnreadable);
+	const isNotAsked = history('announces-dump', host).was();
+	return hasOnlyPower || (history('boot', host).beganAt < at && (isUnreadable || isNotAsked));
 }
 
 function excusesFor(world: World, name: string, host: string, { code, text }: Statement): Excuses {
@@ -92,6 +93,12 @@ function excusesFor(world: World, name: string, host: string, { code, text }: St
 			history('old-gossip', host).periods.some(({ from }) =>
 				isGossipIrrefutable(world, host, from),
 			),
+		'blocked-host-is-cut-off-again': () =>
+			name === 'all-clear-despite-old-copies' &&
+			history('blocked', host).isTrue &&
+			!history('reachable', host).isTrue &&
+			world.events.findLast(({ level, hosts }) => level === 'critical' && hosts.includes(host))
+				?.kind === 'host-waits',
 		acknowledged: () =>
 			name === 'all-clear'
 				? history('acknowledged', host).was(downSeconds)
