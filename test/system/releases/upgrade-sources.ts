@@ -6,7 +6,7 @@ export interface UpgradeSource {
 }
 
 /** Only this one has to run beside the current code: in a rolling upgrade, and in a rollback. */
-export const previousRelease: UpgradeSource = { version: '0.9.0', commit: '630a102' };
+export const previousRelease: UpgradeSource = { version: '0.10.0', commit: '3d174ed' };
 
 /** These are upgraded under a pause. Oldest first. */
 export const olderReleases: readonly UpgradeSource[] = [
@@ -17,4 +17,5 @@ export const olderReleases: readonly UpgradeSource[] = [
 	{ version: '0.6.0', commit: '712300b' },
 	{ version: '0.7.0', commit: '8be31ec' },
 	{ version: '0.8.0', commit: 'd845187' },
+	{ version: '0.9.0', commit: '630a102' },
 ];
