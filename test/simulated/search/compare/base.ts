@@ -16,6 +16,7 @@ import {
 import { dirname, join, relative, resolve } from 'node:path';
 import { outputFolder } from '../output.ts';
 import type { Story } from '../story.ts';
+import { findMisfits } from './misfits.ts';
 import { type RecordedPlay, readLines, writeLines } from './record.ts';
 
 export interface Base {
@@ -90,26 +91,54 @@ function argumentsFor(selection: Selection, tree: string): string[] {
 	return ['stories.jsonl'];
 }
 
-export function playBase({ revision, isWhole }: Base, selection: Selection): RecordedPlay[] {
-	const commit = commitOf(revision);
-	const file = resolve(folder, `${cacheKeyOf(commit, isWhole, selection)}.jsonl`);
-	if (existsSync(file)) return readLines(file);
+function inCopyOf<T>(commit: string, isWhole: boolean, use: (tree: string) => T): T {
 	mkdirSync(folder, { recursive: true });
 	const tree = mkdtempSync(join(folder, 'tree-'));
 	try {
 		copyTree(commit, isWhole, tree);
+		return use(tree);
+	} finally {
+		rmSync(tree, { recursive: true });
+	}
+}
+
+/** Throws if the commit's product does not fit today's harness. The answer is kept for all selections. */
+function requireFit(revision: string, commit: string): void {
+	const file = resolve(folder, `${cacheKeyOf(commit, false, [])}.misfits.json`);
+	if (!existsSync(file)) {
+		const entry = 'test/simulated/search/search.ts';
+		writeFileSync(
+			file,
+			JSON.stringify(inCopyOf(commit, false, (tree) => findMisfits(tree, entry))),
+		);
+	}
+	const misfits: string[] = JSON.parse(readFileSync(file, 'utf8'));
+	if (misfits.length === 0) return;
+	throw new Error(
+		[
+			`--compare ${revision}: its product does not fit today's simulator, so its play would be wrong:`,
+			...misfits.map((text) => `  ${text}`),
+			'To play that commit with its own simulator, add --whole-base',
+		].join('\n'),
+	);
+}
+
+export function playBase({ revision, isWhole }: Base, selection: Selection): RecordedPlay[] {
+	const commit = commitOf(revision);
+	if (!isWhole) requireFit(revision, commit);
+	const file = resolve(folder, `${cacheKeyOf(commit, isWhole, selection)}.jsonl`);
+	if (existsSync(file)) return readLines(file);
+	const { status } = inCopyOf(commit, isWhole, (tree) => {
 		const search = ['--import', 'tsx', 'test/simulated/search/run.ts', '--record', file];
 		// A mutant is a part of the change.
 		const { MUTANT: _, ...env } = process.env;
 		const args = [...search, ...argumentsFor(selection, tree)];
-		const { status } = spawnSync(process.execPath, args, { cwd: tree, env, stdio: 'inherit' });
-		if (status === 0) return readLines(file);
-	} finally {
-		rmSync(tree, { recursive: true });
-	}
+		return spawnSync(process.execPath, args, { cwd: tree, env, stdio: 'inherit' });
+	});
+	if (status === 0) return readLines(file);
 	throw new Error(
 		isWhole
 			? `${revision} could not play these stories. --whole-base needs a commit that has --compare itself`
-			: `${revision} could not be played. If today's simulator imports what it lacks, add --whole-base`,
+			: `${revision} could not be played with today's simulator. To play it with its own, add --whole-base`,
 	);
 }
