@@ -163,8 +163,7 @@ export function progressOfGroup(
 	const { kind, code, group } = event;
 	if (kind !== 'host-waits') {
 		// Blocked hosts are to be rebooted. Their event outlasts that, as that of a single host does.
-		// Compat 0.9.0 (peer): that release would send its good news about a group again if it were closed.
-		if (!hosts || code === 'host-blocked' || event.level === 'info') return null;
+		if (!hosts || code === 'host-blocked') return null;
 		// Such an event covers its hosts while they have their trigger, or are back with VMs down. `all-clears.ts` ends it.
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
