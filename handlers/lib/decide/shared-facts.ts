@@ -9,7 +9,6 @@ import { hostsIn } from '../model/snapshot.ts';
 import type { SharedWorld, World } from '../model/world.ts';
 import { stoppedNotificationsByHost } from './gates/masakari.ts';
 import { hostsCountedInRateLimit } from './gates/storm.ts';
-import { tooManyHostsDown } from './gates/storm-hold-end.ts';
 import { sharedAddresses } from './host/crash-kernel.ts';
 import { controllersWithoutNova, summarizeNova } from './host/heartbeats.ts';
 import { listedHashes } from './host/listed-by-nova.ts';
@@ -44,7 +43,6 @@ export function withSharedFacts(world: World): SharedWorld {
 		foreignBmcOwners: once(() => foreignBmcOwners(stored, self)),
 		// These are returns from a held outage, and not the early returns of fenced hosts.
 		recordedReturns: once(() => recordedReturns(world)),
-		tooManyHostsDown: once(() => tooManyHostsDown(world)),
 		sharedAddresses: once(() => sharedAddresses(world)),
 		namesShowRacks: once(() => racksByName(hostsIn(snapshots[settings.hub])) !== null),
 	};

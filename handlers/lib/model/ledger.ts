@@ -60,7 +60,10 @@ const entryShape = shape.object({
 	has_heartbeats: shape.optional(shape.boolean),
 });
 
-/** The hosts that are down or suspected, or were within `timers.stormCooldown`. */
+/**
+ * The hosts that are down or suspected, or were within `timers.stormCooldown`. A host that an
+ * operator has forgotten stays while it may hold another.
+ */
 export type Ledger = ReadonlyMap<string, LedgerEntry>;
 
 /**

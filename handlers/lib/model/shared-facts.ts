@@ -33,8 +33,6 @@ export interface SharedFacts {
 	readonly foreignBmcOwners: () => ReadonlyMap<string, string>;
 	/** The names of the hosts whose return from a held outage has just been recorded. */
 	readonly recordedReturns: () => ReadonlySet<string>;
-	/** The objection to the end of a storm's hold if too many hosts are down, or else null. */
-	readonly tooManyHostsDown: () => string | null;
 	/** The IP addresses that the snapshots list for several hosts. */
 	readonly sharedAddresses: () => ReadonlySet<string>;
 	/** Whether the names of the monitored hosts show racks. It is only displayed. */

@@ -210,8 +210,9 @@ async function runForget(
 	await requireNoBlock(host, stored, forgotten, operator);
 	// A dry run first, so that a value that does not parse cannot leave the host half forgotten.
 	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
-	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
+	// The mark comes first, because it keeps the host counted among those that are down.
 	await markForgotten(host, forgotten, operator);
+	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
 	const closing = openIncident ? ' Its incident will be closed within 10 s.' : '';
 	return {
 		output: `Forgotten: ${host}.${closing} If it comes back, it counts as a new host.\nNext: if it is retired, delete it from its failover segment, and its compute service in Nova.`,
@@ -229,6 +230,10 @@ export const forget = defineCommand({
 			'Makes hostmonitor forget a host that will not come back, such as a retired host, or',
 			"the old name of a renamed host. The command closes the host's incident, and deletes",
 			'its maintenance and any pending `recover`.',
+		],
+		[
+			"It ends no other host's hold: a host that has failed together with the forgotten one",
+			'stays held.',
 		],
 		[
 			'The host must have left Consul, or no longer be listed there. The command refuses a',

@@ -19,6 +19,7 @@ import { reasons } from '../../messages/reasons.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Hold } from '../../model/hold.ts';
 import { isFencedInStorm, wasPowerOffSent } from '../../model/incident.ts';
+import { currentOutagesOf } from '../../model/ledger.ts';
 import { countBefore } from '../../model/selection.ts';
 import { longestStormHoldMs } from '../../model/settings.ts';
 import {
@@ -36,6 +37,7 @@ import {
 } from '../../model/world.ts';
 import { bootEndOf } from '../host/boot.ts';
 import { hasRecentHeartbeat, isLongSilent } from '../host/heartbeats.ts';
+import { sinceBoot } from '../host/ledger-sources.ts';
 import { graceStartOf, isLastKnownFailed, lastOutageStart, liveViews } from '../host/state.ts';
 import { mayBeFenced } from '../recovery/block.ts';
 import { addressObjection, isDownForBlock } from '../recovery/block-address.ts';
@@ -43,7 +45,7 @@ import { isFailedDestination, isIdleDestination, nameInNova } from '../recovery/
 import { evaluateGates, gates } from './gates.ts';
 import { holdDuringBoot } from './storm.ts';
 import { noticeEnd, standingNotice } from './storm-notice.ts';
-import { isInStorm } from './witnesses.ts';
+import { isInStorm, outagesOfFailedHost } from './witnesses.ts';
 
 /** The survey is stored under the name of a network: that of Ceph, or else that of the hub. */
 export const surveyKeyOf = ({ settings }: World): string => settings.fencing.block ?? settings.hub;
@@ -112,22 +114,40 @@ function scheduleOf(facts: HostFacts, context: PlanContext): Schedule | null {
 /**
  * Returns an objection if more than a third of all hosts are down, because it may then be the
  * controllers that are cut off. A host counts as up only if it is up on the hub and, with
- * `fencing.block`, on Ceph's network.
+ * `fencing.block`, on Ceph's network. `held` are the hosts whose holds are to end.
  */
-export function tooManyHostsDown({ settings, snapshots }: World): string | null {
+function tooManyHostsDown(held: readonly string[], context: PlanContext): string | null {
+	const { settings, snapshots } = context;
 	const { up = {}, down, left, vanished, unknown } = snapshots[settings.hub] ?? {};
 	const withCeph = snapshots[settings.fencing.block ?? settings.hub]?.up ?? {};
-	const total = Object.keys({ ...up, ...down, ...left, ...vanished, ...unknown }).length;
+	const listed = Object.keys({ ...up, ...down, ...left, ...vanished, ...unknown });
+	const total = new Set([...listed, ...hostsDespiteForget(held, context)]).size;
 	const downCount = total - Object.keys(up).filter((host) => host in withCeph).length;
 	return 3 * downCount > total ? reasons.tooManyHostsDown(downCount, total) : null;
 }
 
-/** Returns an objection that can be known before the hold's time is over, or null. */
+/**
+ * Returns the hosts that count although `forget` may have removed them from the hub's snapshot, because
+ * that command must end no other host's hold. They are those that were retired after a held host had
+ * failed, and the failed hosts that are not retired, which `forget --network` leaves in the ledger.
+ */
+function hostsDespiteForget(held: readonly string[], context: PlanContext): string[] {
+	const { forgotten } = context.stored.annotations;
+	const outages = held.flatMap((host) => outagesOfFailedHost(host, context));
+	const firstFailure = Math.min(...outages.map(({ start }) => start));
+	const retired = Object.entries(forgotten).filter(
+		([, { value }]) => sinceBoot(value.at, context) >= firstFailure,
+	);
+	const failed = [...context.ledger].filter(
+		([host, entry]) => !forgotten[host] && currentOutagesOf(entry).length > 0,
+	);
+	return [...retired, ...failed].map(([host]) => host);
+}
+
+/** Returns an objection about this host that can be known before the hold's time is over, or null. */
 function earlyObjection(facts: HostFacts, { action }: Schedule, world: PlanContext): string | null {
 	const { host, vector } = facts;
 	const { block } = world.settings.fencing;
-	const tooMany = world.shared.tooManyHostsDown();
-	if (tooMany !== null) return tooMany;
 	// The VMs may still work unless the host is down on Ceph's network. Without `fencing.block` we do
 	// not know which network has the disks, so the host must be up on none.
 	const mayHaveDisks = block === undefined ? !isUpNowhere(vector) : vector[block] !== 'down';
@@ -214,6 +234,9 @@ function ownHoldEndsOf(hosts: readonly HostFacts[], context: PlanContext): Map<s
 		const schedule = scheduleOf(facts, context);
 		return schedule ? [{ facts, schedule }] : [];
 	});
+	if (scheduled.length === 0) return new Map();
+	const held = scheduled.map(({ facts }) => facts.host);
+	const tooMany = tooManyHostsDown(held, context);
 	const times = scheduled.map(({ schedule }) => schedule.at).sort((a, b) => a - b);
 	const returning = arePortsReturning(context) ? reasons.portsReturning : null;
 	return new Map(
@@ -221,6 +244,7 @@ function ownHoldEndsOf(hosts: readonly HostFacts[], context: PlanContext): Map<s
 			const latest = schedule.at + timers.detectionSkew;
 			const at = times[countBefore(times, (time) => time > latest) - 1] ?? schedule.at;
 			const objection =
+				tooMany ??
 				earlyObjection(facts, schedule, context) ??
 				(at <= context.uptime ? (returning ?? finalObjection(facts, context)) : null);
 			return [facts.host, { ...schedule, facts, at, objection }];

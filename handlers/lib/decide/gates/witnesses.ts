@@ -36,6 +36,7 @@ import { hasCatalogOutageOn } from '../host/outage.ts';
 import { isPlannedOutage, isProbeSkipped } from '../host/probes.ts';
 import { hasLiveAgentWithoutReachChecks } from '../host/reach-checks.ts';
 import { hasLongRunWithoutNetwork, isLastKnownFailed, phaseOf } from '../host/state.ts';
+import { lastClosedIncident } from '../recovery/return-to-service.ts';
 
 /** The host whose recovery is in question. */
 interface Candidate {
@@ -259,7 +260,10 @@ function hasStoppedCounting(
 	{ outages, lost }: LedgerEntry,
 	context: PlanContext,
 ): boolean {
-	const incident = context.stored.incidents[neighbour]?.value;
+	const { stored } = context;
+	// `forget` closes the incident of a host that is still down.
+	const closed = stored.annotations.forgotten[neighbour] && lastClosedIncident(neighbour, stored);
+	const incident = stored.incidents[neighbour]?.value ?? closed?.record;
 	if (incident?.notified_at === undefined || incident.fencing?.proven_at === undefined)
 		return false;
 	const reportedAt = sinceBoot(incident.notified_at, context);

@@ -51,6 +51,7 @@ export function nextLedger(hosts: ReadonlyMap<string, HostFacts>, world: World):
 	const last = lastLedger(world);
 	const withoutProbes = { ...world, probes: {} };
 	const ledger = new Map<string, LedgerEntry>();
+	const forgotten = new Set<string>();
 	for (const host of new Set([...last.keys(), ...hosts.keys()])) {
 		const evaluated = hosts.get(host) ?? evaluateHost(host, world);
 		// If too many hosts have failed to probe them all, a skipped host is dated by Consul's word
@@ -58,11 +59,37 @@ export function nextLedger(hosts: ReadonlyMap<string, HostFacts>, world: World):
 		// fail alone once the others are back and it gets its probe.
 		const isSkipped = evaluated.verdict === 'undecided' && isProbeSkipped(host, world);
 		const facts = isSkipped ? evaluateHost(host, withoutProbes) : evaluated;
-		if (isForgotten(facts, world)) continue;
-		const entry = updatedEntry(withoutExpired(last.get(host) ?? emptyEntry, world), facts, world);
+		if (isForgotten(facts, world)) forgotten.add(host);
+		const known = withoutExpired(last.get(host) ?? emptyEntry, world);
+		const entry = forgotten.has(host) ? known : updatedEntry(known, facts, world);
 		if (entry.outages.length > 0) ledger.set(host, entry);
 	}
-	return ledger;
+	return withoutSpentWitnesses(ledger, forgotten, world);
+}
+
+/**
+ * Drops the forgotten hosts that can hold no other host any more. To retire a host says nothing about
+ * the switch behind which it has failed. So it stays a witness for as long as the ledger has another
+ * host that failed at about the same time, or such a failure may yet be detected.
+ */
+function withoutSpentWitnesses(
+	ledger: Ledger,
+	forgotten: ReadonlySet<string>,
+	{ uptime }: World,
+): Ledger {
+	if (forgotten.size === 0) return ledger;
+	const ofOthers = [...ledger].flatMap(([host, { outages }]) =>
+		forgotten.has(host) ? [] : outages,
+	);
+	const mayHoldAnother = ({ kind, start }: Outage) =>
+		kind !== 'shutdown' &&
+		(uptime - start < timers.stormCooldown ||
+			ofOthers.some((other) => Math.abs(other.start - start) <= timers.stormWindow));
+	return new Map(
+		[...ledger].filter(
+			([host, { outages }]) => !forgotten.has(host) || outages.some(mayHoldAnother),
+		),
+	);
 }
 
 /**

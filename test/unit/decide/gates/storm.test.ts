@@ -83,9 +83,6 @@ test('a recovered host holds those that failed with it, even after Consul has fo
 	assert.deepEqual(closedGatesOf(planAfter(30, { ...twoDead, kv: { incidents: { n2 } } })), [
 		'together',
 	]);
-	const incidents = { n2: { ...n2, forgotten: overrideOf() } };
-	const after = planAfter(30, { ...twoDead, kv: { incidents } });
-	assert.deepEqual(plannedNotifications(after), ['n1']);
 });
 test('a host is held if two others were recovered within the last hour', () => {
 	const recoveredAgo = (seconds: number) => ({
