@@ -27,7 +27,11 @@ const overrideShape = shape.object({
 /** KV `maintenance/<host>` and `recover/<host>`. */
 export type HostOverride = shape.TypeOf<typeof hostOverrideShape>;
 
-export const hostOverrideShape = shape.kvValue(overrideShape.properties);
+export const hostOverrideShape = shape.kvValue({
+	...overrideShape.properties,
+	/** Of a maintenance: those that other operators have set for the same host, and that end no later. */
+	others: shape.optional(shape.listOf(overrideShape)),
+});
 
 /** KV `paused`: all pauses, by name. */
 export type Pauses = shape.TypeOf<typeof pausesShape>;

@@ -85,6 +85,10 @@ export function parseDurationOption(duration: string | undefined): number | unde
 	throw new UsageError(`--for ${duration}: expected ${expectedDurationText(durationBounds)}`);
 }
 
+/** Returns the `who` of this operator's overrides. */
+export const operatorName = (env: Run['env']): string =>
+	`${operatorUserName(env)}@${hostname()}`.slice(0, maxNameLength);
+
 /** Returns an override that starts now: who set it, why, and until when. */
 export function createOverride(
 	{ clock }: Pick<OperatorContext, 'clock'>,
@@ -93,6 +97,6 @@ export function createOverride(
 	durationMs?: number,
 ): Override {
 	const at = clock.now();
-	const who = `${operatorUserName(env)}@${hostname()}`.slice(0, maxNameLength);
+	const who = operatorName(env);
 	return { who, why, at, ...(durationMs !== undefined && { until: at + durationMs }) };
 }

@@ -13,6 +13,7 @@ import { incidentKey, updateAnnotation } from '#core/kv/store.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { fixes, networksText, shellQuote } from '#core/messages/text.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
+import type { Override } from '#core/model/kv.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import { hostsInKv, isSameJson, type Stored, type World } from '#core/model/world.ts';
@@ -21,7 +22,18 @@ import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv
 import type { KvValueParser } from '#core/schema/parse.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { resolveOneHost } from '../cli/host-arguments.ts';
-import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
+import {
+	maintenanceLines,
+	maintenancesIn,
+	ownersFor,
+	valueWith,
+} from '../cli/maintenance-owners.ts';
+import {
+	maintenanceKey,
+	type OperatorContext,
+	updateKvValue,
+	withDryRunKv,
+} from '../cli/operator.ts';
 import { type Arguments, dryRunOption, type Options, requireOneArgument } from '../cli/options.ts';
 import {
 	createOverride,
@@ -58,27 +70,28 @@ const markIncidentForgotten = (host: string, forgotten: CommandRecord, operator:
 	updateIfPresent(operator, incidentKey(host), parseIncident, (open) => ({ ...open, forgotten }));
 
 /**
- * Removes a host from all snapshots and deletes its overrides. Its incident is only marked for the
- * controllers to close, and is returned.
+ * Removes a host from all snapshots and deletes its overrides. Returns what remains: its incident,
+ * which is only marked for the controllers to close, and the maintenances of colleagues.
  */
 async function forgetEverywhere(
 	host: string,
-	{ snapshots }: Stored,
+	stored: Stored,
 	forgotten: CommandRecord,
 	operator: OperatorContext,
-): Promise<Incident | null> {
-	const key = escapeForKey(host);
+): Promise<{ openIncident: Incident | null; maintenances: Override[] }> {
 	const openIncident = await markIncidentForgotten(host, forgotten, operator);
-	for (const network of Object.keys(snapshots)) {
+	for (const network of Object.keys(stored.snapshots)) {
 		await updateIfPresent(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 			const next = withoutHost(snapshot, host);
 			return isSameJson(snapshot, next) ? snapshot : next;
 		});
 	}
-	for (const folder of ['maintenance', 'recover']) {
-		await updateKvValue(operator, `${folder}/${key}`, parseHostOverride, () => null);
-	}
-	return openIncident;
+	const { ofColleagues } = ownersFor(forgotten.who, stored, operator);
+	const kept = await updateKvValue(operator, maintenanceKey(host), parseHostOverride, (before) =>
+		valueWith(ofColleagues(host, before)),
+	);
+	await updateKvValue(operator, `recover/${escapeForKey(host)}`, parseHostOverride, () => null);
+	return { openIncident, maintenances: maintenancesIn(kept) };
 }
 
 /**
@@ -212,10 +225,17 @@ async function runForget(
 	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
 	// The mark comes first, because it keeps the host counted among those that are down.
 	await markForgotten(host, forgotten, operator);
-	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
+	const { openIncident, maintenances } = await forgetEverywhere(host, stored, forgotten, operator);
 	const closing = openIncident ? ' Its incident will be closed within 10 s.' : '';
 	return {
-		output: `Forgotten: ${host}.${closing} If it comes back, it counts as a new host.\nNext: if it is retired, delete it from its failover segment, and its compute service in Nova.`,
+		output: [
+			`Forgotten: ${host}.${closing} If it comes back, it counts as a new host.`,
+			...maintenanceLines('Still in maintenance', new Map([[host, maintenances]])),
+			...(maintenances.length > 0
+				? [`To end that, run: ${fixes.clearMaintenance({ name: host })}`]
+				: []),
+			'Next: if it is retired, delete it from its failover segment, and its compute service in Nova.',
+		],
 	};
 }
 
@@ -229,7 +249,7 @@ export const forget = defineCommand({
 		[
 			'Makes hostmonitor forget a host that will not come back, such as a retired host, or',
 			"the old name of a renamed host. The command closes the host's incident, and deletes",
-			'its maintenance and any pending `recover`.',
+			"your maintenance of it and any pending `recover`. A colleague's maintenance stays.",
 		],
 		[
 			"It ends no other host's hold: a host that has failed together with the forgotten one",

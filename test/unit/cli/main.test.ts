@@ -62,7 +62,6 @@ const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
 	],
 	['maintenance n1', /--reason "TEXT" is missing/],
 	['maintenance n1 --reason x --for 2moons', /--for 2moons: expected/],
-	['maintenance n1 --reason x --yes', /only --clear takes --yes/],
 	['maintenance --clear n1 --for 1h', /--clear takes no --for/],
 	['forget', /HOST is missing/],
 	['acknowledge', /HOST is missing/],

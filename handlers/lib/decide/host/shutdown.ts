@@ -14,7 +14,7 @@ import { evaluateHost } from './evaluate.ts';
 import { awaitsNotification } from './state.ts';
 
 /** The `who` of such a maintenance. It cannot be an operator's name, which always contains `@`. */
-const shutdownAuthor = 'shutdown';
+export const shutdownAuthor = 'shutdown';
 
 export const isShutdownMaintenance = (maintenance: HostFacts['maintenance']): boolean =>
 	maintenance?.kind === 'maintenance' && maintenance.said.who === shutdownAuthor;

@@ -6,7 +6,7 @@
 
 import type { AnnotationId, AnnotationKind, AnnotationValues } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import type { Entry } from '../../model/kv.ts';
+import type { Entry, Override } from '../../model/kv.ts';
 import { longestStormHoldMs } from '../../model/settings.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timers, timersMs } from '../../model/timers.ts';
@@ -23,12 +23,16 @@ import { lastClosedIncident } from './return-to-service.ts';
  * Whether a failed host may have been down since before the end of a maintenance that expires by
  * itself. Such a host is probably still being repaired, and must not be recovered (I4).
  */
-export function mayBeInRepair(
+export const mayBeInRepair = (host: string, state: HostState | undefined, world: World): boolean =>
+	mayBeInRepairUnder(world.stored.maintenance[host]?.value, host, state, world);
+
+/** The same for a given maintenance, because a host can have one of each operator. */
+export function mayBeInRepairUnder(
+	maintenance: Override | undefined,
 	host: string,
 	state: HostState | undefined,
-	{ stored, now }: World,
+	{ stored, now }: Pick<World, 'stored' | 'now'>,
 ): boolean {
-	const maintenance = stored.maintenance[host]?.value;
 	if (maintenance?.until === undefined) return false;
 	const isAnnotated = stored.annotations['in-repair'][host]?.value.until === maintenance.until;
 	// Gossip detects a failure late, so the host may have gone down up to `detectionSkew` before its

@@ -10,10 +10,11 @@
 
 import { InputError } from '#core/base/errors.ts';
 import type { HeldOutage } from '#core/model/incident.ts';
-import type { HostOverride, Override, Pauses } from '#core/model/kv.ts';
+import type { Override, Pauses } from '#core/model/kv.ts';
 import { isInForce } from '#core/model/world.ts';
 import { parseHostOverride, parsePauses } from '#core/schema/kv/stored.ts';
 import type { Call } from '../../cli/command.ts';
+import { maintenancesIn, valueWith } from '../../cli/maintenance-owners.ts';
 import { maintenanceKey, type OperatorContext, updateKvValue } from '../../cli/operator.ts';
 import { createOverride } from '../../cli/override-arguments.ts';
 
@@ -37,11 +38,8 @@ export const isHeldByTest = ({ holds }: Pick<HeldOutage, 'holds'>): boolean =>
 	holds.some(({ text }) => text.includes(reason));
 
 /** Whether this maintenance is in force, and was not set by a test. */
-export const isOperatorsMaintenance = (
-	maintenance: HostOverride | null | undefined,
-	now: number,
-): maintenance is HostOverride =>
-	!!maintenance && maintenance.why !== reason && isInForce(maintenance, now);
+export const isOperatorsMaintenance = (maintenance: Override, now: number): boolean =>
+	maintenance.why !== reason && isInForce(maintenance, now);
 
 export type FenceTestHolds = ReturnType<typeof openFenceTestHolds>;
 
@@ -54,10 +52,13 @@ export function openFenceTestHolds(operator: OperatorContext, { env }: Call) {
 			const pauses = { ...others, ...(own && { [pauseName]: own }) };
 			return Object.keys(pauses).length > 0 ? { version: 1, pauses } : null;
 		});
-	const updateMaintenance = (host: string, own: HostOverride | null) =>
-		updateKvValue(operator, maintenanceKey(host), parseHostOverride, (current) =>
-			isOperatorsMaintenance(current, clock.now()) ? current : own,
-		);
+	const updateMaintenance = (host: string, own: Override | null) =>
+		updateKvValue(operator, maintenanceKey(host), parseHostOverride, (current) => {
+			const kept = maintenancesIn(current).filter((one) =>
+				isOperatorsMaintenance(one, clock.now()),
+			);
+			return valueWith(kept.length === 0 && own ? [own] : kept);
+		});
 	let pausedAt: number | undefined;
 	const renew = (host: string) =>
 		Promise.allSettled([
@@ -67,7 +68,11 @@ export function openFenceTestHolds(operator: OperatorContext, { env }: Call) {
 					: (current ?? null),
 			),
 			updateKvValue(operator, maintenanceKey(host), parseHostOverride, (current) =>
-				current?.why === reason ? { ...current, until: clock.now() + maintenanceMs } : current,
+				valueWith(
+					maintenancesIn(current).map((one) =>
+						one.why === reason ? { ...one, until: clock.now() + maintenanceMs } : one,
+					),
+				),
 			),
 		]);
 	return {
@@ -84,7 +89,7 @@ export function openFenceTestHolds(operator: OperatorContext, { env }: Call) {
 		/** Puts a host into maintenance, unless an operator has done that. */
 		startMaintenance: async (host: string) => {
 			const own = createOverride(operator, env, reason, maintenanceMs);
-			await updateMaintenance(host, { version: 1, ...own });
+			await updateMaintenance(host, own);
 		},
 		/** Ends the test's maintenance of a host. Returns false if an operator's remains. */
 		endMaintenance: async (host: string) => (await updateMaintenance(host, null)) === null,

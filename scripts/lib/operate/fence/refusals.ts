@@ -13,6 +13,7 @@ import {
 import type { ComputeService, Vm } from '#core/model/openstack.ts';
 import type { PowerReading } from '#core/model/power.ts';
 import { isInForce, type World } from '#core/model/world.ts';
+import { maintenancesIn } from '../../cli/maintenance-owners.ts';
 import { isOperatorsMaintenance, maintenanceMs, pauseName } from './holds.ts';
 
 /** What Nova shows of a host, or why it could not be read. */
@@ -82,8 +83,10 @@ function* holdRefusals({ host, world }: TestFacts): Generator<string> {
 	const pause = stored.paused?.value.pauses[pauseName];
 	if (pause && isInForce(pause, now))
 		yield `another test is running, by ${overrideText(pause)}. If it was interrupted, run: hostmonitor resume ${pauseName}`;
-	const maintenance = stored.maintenance[host]?.value;
-	if (isOperatorsMaintenance(maintenance, now) && !isInForce(maintenance, now + maintenanceMs))
+	const maintenance = maintenancesIn(stored.maintenance[host]?.value).find((one) =>
+		isOperatorsMaintenance(one, now),
+	);
+	if (maintenance && !isInForce(maintenance, now + maintenanceMs))
 		yield `its maintenance may expire during the test, which would raise an alert. Extend it to more than ${maintenanceMs / 60_000} minutes, or clear it`;
 }
 
