@@ -1,7 +1,7 @@
 /**
  * Compares the UUID and serial numbers that a BMC reports with the `identity` of each host in the
- * fencing file, to find an entry that names another host's BMC. A wrong match stops a recovery, so
- * a value counts only if it can belong to just one host.
+ * fencing file, to find an entry that names another machine's BMC. A wrong match stops a recovery,
+ * so a value counts only if it can belong to just one host.
  */
 
 /** A host's system UUID and serial number, as its firmware has them. */
@@ -16,7 +16,16 @@ export interface ReportedIdentity {
 	readonly serials: readonly string[];
 }
 
-/** By host: the host whose identity its BMC has, or null. A BMC that did not answer is absent. */
+/**
+ * The owner of a BMC that is neither its host's nor any other host's in the fencing file. It is stored
+ * and printed in place of a host's name, so every release that knows owners refuses that BMC.
+ */
+export const unknownMachine = 'an unknown machine';
+
+/**
+ * By host: the host whose identity its BMC has, `unknownMachine`, or null if the BMC has proven
+ * nothing. A BMC that did not answer is absent.
+ */
 export type BmcOwners = ReadonlyMap<string, string | null>;
 
 /** What vendors leave in these fields, without spaces and punctuation. */
@@ -63,7 +72,7 @@ const swapFields = (hex: string) =>
  * Returns the UUIDs that a BMC may mean, or none for a placeholder. IPMI prescribes all 16 bytes in
  * reverse, but many BMCs send them as SMBIOS or RFC 4122 does.
  */
-function uuidReadings({ uuid }: ReportedIdentity): string[] {
+function uuidReadings({ uuid }: Pick<Identity, 'uuid'>): string[] {
 	const hex = normalize(uuid) ?? '';
 	const readings = [hex, reverseBytes(hex)].flatMap((order) => [order, swapFields(order)]);
 	return /^[\da-f]{32}$/.test(hex) && readings.every((one) => normalize(one)) ? readings : [];
@@ -76,9 +85,9 @@ export const hasSameSerial = ({ serials }: ReportedIdentity, { serial }: Identit
 	serial !== undefined && serials.some((text) => normalize(text) === serial);
 
 /**
- * Returns the host to which the BMC in the entry of `host` really belongs, or null if that is
- * unknown. The UUID decides first. Another host's serial number counts only if `host` has a serial
- * number too, because the two may share a chassis.
+ * Returns the host to which the BMC in the entry of `host` really belongs, `unknownMachine`, or null
+ * if nothing is proven. The UUID decides first. Another host's serial number counts only if `host` has
+ * a serial number too, because the two may share a chassis.
  */
 export function ownerOfBmc(
 	host: string,
@@ -91,7 +100,21 @@ export function ownerOfBmc(
 			? host
 			: [...identities].find(([, one]) => matches(reported, one))?.[0];
 	const owner = firstWith(hasSameUuid) ?? (expected.serial && firstWith(hasSameSerial)) ?? null;
+	if (owner === null) return differsInBoth(reported, expected) ? unknownMachine : null;
 	return owner === host && contradicts(host, reported, identities) ? null : owner;
+}
+
+/**
+ * Whether a BMC shows both another UUID and another serial number than the expected ones, none of which
+ * is a placeholder. One of them is not enough: some BMCs have a GUID of their own, and some show the
+ * serial number of another part. Only the first field must have a serial number, because a later one
+ * may name the model.
+ */
+function differsInBoth(reported: ReportedIdentity, expected: Identity): boolean {
+	const hasUuids = [reported, expected].every((one) => uuidReadings(one).length > 0);
+	const hasSerials = expected.serial !== undefined && normalize(reported.serials[0]) !== undefined;
+	const hasMatch = hasSameUuid(reported, expected) || hasSameSerial(reported, expected);
+	return hasUuids && hasSerials && !hasMatch;
 }
 
 /**

@@ -90,7 +90,10 @@ export interface BmcFaults {
 }
 
 export type BmcFault =
-	/** It is another host's: it has the identity of `owner`, or reported off while the host was up. */
+	/**
+	 * It is another machine's: it has the identity of `owner`, which is a host or `unknownMachine`, or it
+	 * reported off while the host was up.
+	 */
 	| { readonly kind: 'foreign'; readonly owner?: string | undefined }
 	/** It does not answer, or something else would prevent a power-off. */
 	| { readonly kind: 'unusable'; readonly error: string };

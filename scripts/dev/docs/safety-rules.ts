@@ -54,7 +54,7 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 	},
 	power: {
 		condition:
-			"its BMC reports power off although the host is running, or reports another host's identity",
+			"its BMC reports power off although the host is running, or reports another machine's identity",
 		reason: 'The BMC may belong to another host, which a power-off would stop',
 		end: 'you correct `fencing.yaml`. If the BMC said "off" during this outage, you must also run `recover`',
 	},

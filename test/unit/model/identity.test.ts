@@ -2,11 +2,17 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { distinctIdentities, type Identity, ownerOfBmc } from '#core/model/identity.ts';
+import {
+	distinctIdentities,
+	type Identity,
+	ownerOfBmc,
+	unknownMachine,
+} from '#core/model/identity.ts';
 
 const [uuid1, uuid2, uuid3] = [1, 2, 3].map((n) => `4c4c4544-0042-3510-8052-b4c04f4d4e3${n}`);
 const n1 = { uuid: uuid1, serial: 'B5RMN31' };
 const n2 = { uuid: uuid2, serial: 'B5RMN32' };
+const stranger = { uuid: uuid3, serial: 'NEW1' };
 const amiUuid = '03000200-0400-0500-0006-000700080009';
 
 /** The identities of n1 and n2, what the BMC of n1 reports, and its owner. */
@@ -43,7 +49,35 @@ const rows: Record<string, [Identity, Identity, Identity, string | null]> = {
 	"its own UUID and the other's serial number": [n1, n2, { ...n2, uuid: uuid1 }, null],
 	"its own UUID and nobody's serial number": [n1, n2, { uuid: uuid1, serial: 'BOARD7' }, 'n1'],
 	"nobody's UUID and the other's serial number": [n1, n2, { ...n2, uuid: uuid3 }, 'n2'],
-	"nobody's identity, as after a new mainboard": [n1, n2, { uuid: uuid3, serial: 'NEW1' }, null],
+	"nobody's identity, as after a new mainboard": [n1, n2, stranger, unknownMachine],
+	"nobody's UUID and no serial number": [n1, n2, { uuid: uuid3 }, null],
+	"nobody's UUID and a placeholder": [n1, n2, { ...stranger, serial: 'Default string' }, null],
+	"a placeholder and nobody's serial number": [n1, n2, { ...stranger, uuid: amiUuid }, null],
+	"its own UUID in the order of IPMI and nobody's serial number": [
+		n1,
+		n2,
+		{ ...stranger, uuid: '314e4d4fc0b452801035420044454c4c' },
+		'n1',
+	],
+	"its own UUID in the order of SMBIOS and nobody's serial number": [
+		n1,
+		n2,
+		{ ...stranger, uuid: '44454c4c420010358052b4c04f4d4e31' },
+		'n1',
+	],
+	"nobody's identity, with only a UUID recorded": [{ uuid: uuid1 }, n2, stranger, null],
+	"nobody's identity, with a placeholder recorded as the serial number": [
+		{ ...n1, serial: '0123456789' },
+		n2,
+		stranger,
+		null,
+	],
+	"nobody's identity, with a reversed placeholder recorded as the UUID": [
+		{ ...n1, uuid: '09000800-0700-0600-0005-000400020003' },
+		n2,
+		stranger,
+		null,
+	],
 	nothing: [n1, n2, {}, null],
 	'a UUID that both hosts have': [{ uuid: uuid2 }, { uuid: uuid2 }, { uuid: uuid2 }, null],
 	'the serial number of their chassis': [
@@ -84,3 +118,8 @@ for (const [title, [first, second, { uuid, serial }, owner]] of Object.entries(r
 		assert.equal(ownerOfBmc('n1', reported, identities), owner);
 	});
 }
+
+test("a model's number beside a placeholder is no serial number that makes a BMC foreign", () => {
+	const identities = distinctIdentities(new Map([['n1', n1]]));
+	assert.equal(ownerOfBmc('n1', { uuid: uuid3, serials: ['', '867959-B21'] }, identities), null);
+});
