@@ -25,6 +25,21 @@ mode: observe
 #     - { health: [down, down, down], action: [recovery] }
 # matrix_file: matrix.yaml
 
+# Two choices are yours. Until you make them, a host that the matrix calls failed is held, and you
+# get an alert. With both lines as they stand here, the matrix alone leads to the notification.
+#
+# 1. How hostmonitor knows that a failed host's VMs have stopped. See docs/fencing.md.
+# verify, the default: it waits until the BMC in fencing.yaml, or you, confirm that the host is off.
+# power-off: it first powers the host off through that BMC.
+# none: it does not wait. You accept that two copies of a VM can write to one disk.
+# fencing: { mode: none }
+#
+# 2. What becomes of disks that are not volumes. See docs/storage.md.
+# ask, the default: a failed host with such a disk is held until you run `hostmonitor recover`.
+# shared: all hosts keep them in one Ceph pool or NFS export, so an evacuation keeps them.
+# local: they are on their host. You accept that an evacuation erases them.
+# vm_disks: shared
+
 # The grace period before a failed host is reported. By default, a host that is down on all networks
 # waits 45 s, and one that is still up on some network 60 s. If you set confirm, they wait confirm
 # and four times confirm. Read docs/tuning.md before you shorten it.
@@ -37,22 +52,8 @@ mode: observe
 # per_hour: how many hosts may be evacuated within an hour.
 # storm: { at_once: 1, per_hour: 2 }
 
-# Fencing. Except for none, it needs fence agents and fencing.yaml. See docs/fencing.md.
-# none: no fencing.
-# power-off: a failed host is powered off before Masakari is notified. Its BMC must then report
-#   "off" in `readings` consecutive readings, each within `timeout`.
-# verify: the same readings are required, but hostmonitor does not switch the power off.
-# fencing: { mode: none, file: fencing.yaml, readings: 3, timeout: 10s, force_down: true }
-
-# Where VMs that boot from an image have their disks. See docs/storage.md.
-# shared: on Ceph or NFS.
-# local: on their host. An evacuation rebuilds such a VM from its image, and its data is lost.
-# ask: as local, but a failed host with such a VM is held until you run `hostmonitor recover`.
-# Unless this is ask, hosts are evacuated wherever their disks are.
-# vm_disks: shared
-
-# For the checklist: what you have seen in nova.conf on every host. See docs/checklist.md.
-# nova: { service_down_time: 60s, shared_disks_verified: false }
+# For the checklist: what you have seen in nova-api's nova.conf. See docs/checklist.md.
+# nova: { service_down_time: 60s }
 
 # For the capacity forecast: repeat these settings if you have changed them in masakari.conf. See
 # docs/capacity.md.

@@ -213,7 +213,7 @@ groups:
         expr: |
           quantile(0.5,
             sum by (instance) (
-              hostmonitor_hosts_unprotected{reason!~"dead|paused|maintenance|mode|leaving|together|lock|notifiers|networks|ceph"}
+              hostmonitor_hosts_unprotected{reason!~"dead|paused|maintenance|mode|disks|leaving|together|lock|notifiers|networks|ceph"}
                 and on (instance) hostmonitor:works
             ) or 0 * hostmonitor:works
           ) > 0

@@ -29,8 +29,12 @@ export function readRecommended(storage: Storage) {
 	const options = [...blockOf('masakari.conf').matchAll(/^(\w+) = (\d+)$/gm)];
 	const masakari = new Map(options.map(([, key = '', value]) => [key, Number(value)]));
 	const waitSeconds = masakari.get('wait_period_after_service_update') ?? Number.NaN;
+	const yaml = blockOf('hostmonitor.yaml');
+	const forSharedDisks = storage === 'block' ? '' : 'vm_disks: shared\nevacuate_vms: auto\n';
 	return {
-		yaml: blockOf('hostmonitor.yaml'),
+		yaml,
+		/** With the lines that the page leaves to a cloud that has kdump, and one store for Nova's disks. */
+		fullYaml: yaml.replace('mode: power-off', '$&, kdump: true') + forSharedDisks,
 		masakari,
 		waitSeconds,
 	};

@@ -1,7 +1,7 @@
 import { countText, type Message, nameListText } from '#core/messages/text.ts';
 import type { Code, Finding, Parts } from '../model/finding.ts';
 import { noneActs } from './controllers.ts';
-import { lineOf, sentences, type Wording } from './parts.ts';
+import { lineOf, listBmcStep, sentences, type Wording } from './parts.ts';
 
 /** Names the further findings of a code, for which one event stands. */
 export function alsoFoundText(others: readonly Finding[]): string {
@@ -26,7 +26,9 @@ export const unfenceableWording = (
 		? 'This stops no VM. Such a host would be blocked in Ceph if it failed, and its old VMs could keep running.'
 		: `This stops no VM. ${isAll ? noneActs : 'Such a host would not be evacuated if it failed.'}`,
 	next:
-		others.length > 0 ? "check the BMCs' network, and their entries in fencing.yaml." : first.next,
+		others.length > 0 && first.next !== listBmcStep
+			? "check the BMCs' network, and their entries in fencing.yaml."
+			: first.next,
 });
 
 const backSummaries: Partial<Record<Code, string>> = {

@@ -55,6 +55,13 @@ export function unreportedHostWording(
 			`${repair}. Or cut the host's power. ${seenOffText(name)}${diskLossNote(situation)}`,
 			fixes.recoverConfirmedOff(facts),
 		);
+	if (holds.length === 0 && progress.kind === 'fencing' && progress.error === reasons.noBmcEntry)
+		return {
+			summary,
+			evidence: sentences('fencing.yaml lists no BMC for it', localDisksText(facts.local_disks)),
+			outlook: 'Not evacuating until you confirm that it is off: its VMs may still run.',
+			...repairOrCutPower('repair its links'),
+		};
 	if (isBmcUnreachable)
 		return {
 			summary,

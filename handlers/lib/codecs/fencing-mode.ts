@@ -1,7 +1,7 @@
 /**
- * Compat 0.3.0: the fencing mode `power-off` was once called `off`, which reads as if fencing were
- * disabled. Incidents in KV, the configuration's digest and the facts of findings still have that
- * name, because other releases and tools compare it. Everywhere else the mode is `power-off`.
+ * Incidents in KV, the configuration's digest and the facts of findings spell the fencing mode
+ * `power-off` as `off`, and other releases and tools compare that name. In hostmonitor.yaml, `off`
+ * is not that mode.
  */
 
 import type { FencingMode } from '../model/settings.ts';

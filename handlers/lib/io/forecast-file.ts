@@ -10,18 +10,26 @@ import { replaceFile } from './local-files.ts';
 export const forecastFile = 'room.json';
 const requestFile = 'room-request.json';
 
-/** Returns by failed host whether its VMs fit elsewhere, or null without a forecast. */
-export function readForecastOfDownHosts(cacheDir: string, now: EpochMs) {
+/** Returns the cached forecast, or null if there is none, or it is outdated. */
+function readForecast(cacheDir: string, now: EpochMs) {
 	try {
 		const text = readFileSync(join(cacheDir, forecastFile), 'utf8');
 		const { read_at, outlook } = parseDownHostsForecast(JSON.parse(text), forecastFile);
-		return Math.abs(now - read_at) > timersMs.forecastLifetime
-			? null
-			: (outlook.down_hosts_fit ?? {});
+		return Math.abs(now - read_at) > timersMs.forecastLifetime ? null : outlook;
 	} catch {
 		return null;
 	}
 }
+
+/** Returns by failed host whether its VMs fit elsewhere, or null without a forecast. */
+export function readForecastOfDownHosts(cacheDir: string, now: EpochMs) {
+	const forecast = readForecast(cacheDir, now);
+	return forecast && (forecast.down_hosts_fit ?? {});
+}
+
+/** Returns by host how many of its VMs have a disk that is no volume, or null without a forecast. */
+export const readForecastOfOwnDisks = (cacheDir: string, now: EpochMs) =>
+	readForecast(cacheDir, now)?.own_disks_by_host ?? null;
 
 /** Returns the hosts that the forecast takes for failed, although Nova may have them up. */
 export function readForecastRequest(

@@ -25,6 +25,7 @@ export const reasons = {
 		].join('; '),
 
 	// BMCs
+	noBmcEntry: 'no fence agent is configured for this host',
 	bmcUnreadable: (error: string) => `its BMC cannot be queried (${error})`,
 	bmcForeign: (owner?: string) =>
 		owner === undefined
@@ -97,6 +98,8 @@ export const reasons = {
 	evacuationUnknown: 'Masakari does not report whether its evacuation has ended',
 	requestIsLate: 'OpenStack is so slow that the proof of fencing has expired before the request',
 	novaIsSlow: 'Nova is slow, and another process waits for its answer',
+	noKeystone: 'vm_disks is not set, and without Keystone no VM can be listed',
+	noForecast: 'the check hostmonitor-room has no current list of VMs',
 	noServices: 'Nova lists no compute service. Check that its cells are up',
 	serviceUnknown: 'Nova does not report whether it is still out of service',
 	inServiceAgain: 'Nova may schedule VMs to it, or its forced_down was withdrawn',

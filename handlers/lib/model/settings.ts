@@ -60,7 +60,7 @@ export interface Settings
 	 */
 	readonly storagePaths?: StoragePaths;
 	readonly fencing: FencingSettings;
-	/** `vm_disks: ask`: a host waits for an operator if its recovery would erase a VM's disk. */
+	/** `vm_disks` is `ask` or unset: a host waits for an operator if its recovery would erase a VM's disk. */
 	readonly holdsForDisks?: true;
 	/** `vm_disks: shared`. Only messages use it, and it is not part of the digest. */
 	readonly hasSharedDisks?: true;

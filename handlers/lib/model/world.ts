@@ -148,6 +148,8 @@ export interface World {
 	readonly masakari: MasakariFacts | null;
 	/** The VMs of each failed host. They are read only with `vm_disks: ask`. */
 	readonly vms?: ReadonlyMap<string, VmsOnHost>;
+	/** Only `observeWithMasakari` reads this. It tells which hosts are protected, and no decision uses it. */
+	readonly readiness?: Readiness;
 	/** Null if no decision needs them, or Nova is not used. */
 	readonly services: ComputeServices | null;
 	/** Masakari and Nova took so long that this run may be unable to recover a host. */
@@ -156,6 +158,19 @@ export interface World {
 	readonly heartbeats: ReadonlyMap<string, Heartbeats>;
 	/** The last period in which this controller could not read the hub, unless its view has it. */
 	readonly hubOutage: Period | null;
+}
+
+/** What this controller's own files show about hosts that have not failed. */
+export interface Readiness {
+	/** The hosts that have no entry in the fencing file. */
+	readonly hostsWithoutBmc: ReadonlySet<string>;
+	/**
+	 * By a host's name in Nova, how many of its VMs have a disk that is no volume, according to the
+	 * capacity forecast. A host without such a VM is absent. `error` says why there is no count.
+	 */
+	readonly ownDisks:
+		| { readonly ok: true; readonly byName: Readonly<Record<string, number>> }
+		| { readonly ok: false; readonly error: string };
 }
 
 /** The world, plus what the decisions about all its hosts have in common. */

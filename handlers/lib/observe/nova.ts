@@ -8,7 +8,7 @@ import { servicesByName } from '../decide/network/service-names.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import { reasons } from '../messages/reasons.ts';
 import { rekeyByHost } from '../model/host-match.ts';
-import type { ComputeService, ComputeServices, Vm } from '../model/openstack.ts';
+import type { ComputeService, ComputeServices, Vm, VmsOnHost } from '../model/openstack.ts';
 import { mapWithLimit } from '../model/selection.ts';
 import type { World } from '../model/world.ts';
 
@@ -72,16 +72,16 @@ export async function readVmsIntoWorld<W extends World>(
 	cached?: World['vms'],
 	extraHosts: readonly string[] = [],
 ): Promise<W> {
-	if (!world.settings.holdsForDisks || nova === null) return world;
+	if (!world.settings.holdsForDisks) return world;
+	const readVms = async (name: string): Promise<VmsOnHost> =>
+		nova ? readVmsCheckingCell(name, nova) : { ok: false, error: reasons.noKeystone };
 	const hosts = new Set([
 		...hostsNeedingVmList(evaluateHosts(world), world.settings),
 		...extraHosts,
 	]);
 	const lists = await mapWithLimit([...hosts], maxParallelVmLists, async (host) => {
 		const name = nameInMasakari(host, world);
-		return name
-			? [[host, cached?.get(host) ?? (await readVmsCheckingCell(name, nova))] as const]
-			: [];
+		return name ? [[host, cached?.get(host) ?? (await readVms(name))] as const] : [];
 	});
 	return { ...world, vms: new Map(lists.flat()) };
 }

@@ -20,7 +20,7 @@ import {
 } from '../decide/host/reach-checks.ts';
 import { isLastKnownFailed } from '../decide/host/state.ts';
 import { needsMasakari } from '../decide/needs.ts';
-import { rekeyMasakariHosts } from '../decide/network/masakari-names.ts';
+import { hostsOfConsul, rekeyMasakariHosts } from '../decide/network/masakari-names.ts';
 import { currentSnapshots, movedHosts } from '../decide/network/snapshot.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import { putHeartbeats, putListedHosts, readStored } from '../kv/store.ts';
@@ -31,6 +31,7 @@ import {
 	correctedWallTime,
 	type HostFacts,
 	type ProbeResult,
+	type Readiness,
 	trustedWallTime,
 	type World,
 } from '../model/world.ts';
@@ -303,6 +304,17 @@ export const withCurrentOverrides = async (world: World, context: Context): Prom
 export const observeRoutinely = (context: Context): Promise<World> =>
 	observe(context, undefined, undefined, { skipsSlowApis: true });
 
+function readReadiness(world: World, { fence, nova, readOwnDisks }: Context): Readiness {
+	const { fencing, holdsForDisks } = world.settings;
+	const hosts = fencing.mode === 'none' ? [] : [...hostsOfConsul(world)];
+	const byName = nova && holdsForDisks && readOwnDisks?.();
+	const error = nova ? reasons.noForecast : reasons.noKeystone;
+	return {
+		hostsWithoutBmc: new Set(hosts.filter((host) => fence.lacksEntry(host))),
+		ownDisks: byName ? { ok: true, byName } : { ok: false, error },
+	};
+}
+
 /**
  * Like `observe`, but reads Masakari even if no decision needs it. `checks/masakari` and the
  * operator's commands use it.
@@ -318,8 +330,9 @@ export async function observeWithMasakari(
 	// `observe` ran without Masakari's answer. So correct the time by Masakari's clock now, and list
 	// the VMs now, because Nova is asked for them by the host names that Masakari has.
 	const now = masakari.ok ? correctedWallTime(context.clock.now(), masakari) : world.now;
+	const readiness = readReadiness(world, context);
 	return readVmsIntoWorld(
-		{ ...world, now, masakari: rekeyMasakariHosts(masakari, world) },
+		{ ...world, now, readiness, masakari: rekeyMasakariHosts(masakari, world) },
 		context,
 	);
 }

@@ -21,7 +21,11 @@ import { probe } from '../io/consul/probe.ts';
 import { startDetached } from '../io/executable-path.ts';
 import { openFence } from '../io/fence/fence-agents.ts';
 import { startFencingProcess } from '../io/fence/fencing-process.ts';
-import { readForecastOfDownHosts, requestForecast } from '../io/forecast-file.ts';
+import {
+	readForecastOfDownHosts,
+	readForecastOfOwnDisks,
+	requestForecast,
+} from '../io/forecast-file.ts';
 import { startKdumpListener } from '../io/kdump.ts';
 import { openConfiguredAuthorize } from '../io/openstack/authorize.ts';
 import { openHostListFile } from '../io/openstack/host-list-file.ts';
@@ -165,6 +169,7 @@ export async function openContextWith(
 		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),
 		requestForecast: (names) => requestForecast(config.cacheDir, names, systemClock.now()),
 		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
+		readOwnDisks: () => readForecastOfOwnDisks(config.cacheDir, systemClock.now()),
 		startKdumpListener: () => startKdumpListener(config.file),
 		startPatientCycles: () =>
 			startDetached('handlers/aggregate-hosts', ['patient', '--config', config.file]),

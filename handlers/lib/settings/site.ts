@@ -9,6 +9,7 @@ import {
 	boolean,
 	byName,
 	choice,
+	deprecated,
 	duration,
 	pathOf,
 	plain,
@@ -109,20 +110,13 @@ const hostNames = plain({
 	description: 'a list of host names',
 });
 
+const checkedByPlaybook = "has no effect. Remove it: the playbook checks the hosts' files itself";
+
 /** What the hosts' nova.conf says, and no API shows. Only the checklist uses it. */
 const nova = section({
 	service_down_time: setting(duration('1s', '24h'), {
 		description:
 			"The value of `service_down_time` in nova-api's `nova.conf`. [The checklist](../checklist.md) compares it with `masakari.wait`, because Nova refuses to evacuate a host that it still shows as up. The playbook sets all keys in `nova`, which only the checklist uses.",
-	}),
-	shared_disks_verified: setting(boolean, {
-		default: false,
-		description:
-			"Set this once you have verified that all compute hosts keep their VMs' disks in the same Ceph pool or shared file system. Until then, the checklist reminds you to verify `vm_disks: shared`.",
-	}),
-	local_disks: setting(hostNames, {
-		description:
-			"The compute hosts that keep their VMs' disks locally. If there are any, the checklist objects to `vm_disks: shared`.",
 	}),
 	disk_stores: setting(
 		plain({
@@ -131,13 +125,12 @@ const nova = section({
 		}),
 		{
 			description:
-				"The Ceph pools and shared file systems in which the compute hosts keep their VMs' disks. An evacuation from one store to another erases the disks. So if there are several, the checklist objects to `vm_disks: shared`, unless you also set `shared_disks_verified`. End the name of an NFS export with `(NFS 3)` or `(NFS 4)`, because the checklist needs the version to judge `masakari.wait`.",
+				"The Ceph pools and shared file systems in which the compute hosts keep their VMs' disks. End the name of an NFS export with `(NFS 3)` or `(NFS 4)`, because the checklist needs the version to judge `masakari.wait`.",
 		},
 	),
-	resumes_guests: setting(hostNames, {
-		description:
-			'The compute hosts that have `resume_guests_state_on_host_boot = true`. The checklist warns of them, because their VMs run twice if such a host boots during its evacuation.',
-	}),
+	shared_disks_verified: deprecated(boolean, checkedByPlaybook),
+	local_disks: deprecated(hostNames, checkedByPlaybook),
+	resumes_guests: deprecated(hostNames, checkedByPlaybook),
 });
 
 /** The input of the capacity forecast, and so of `storm.recover_after`, that no API exposes. */

@@ -1,6 +1,6 @@
 /**
- * The example output in the manual: the real commands, run against a simulated cloud with the
- * default settings. A page shows one with `<!-- generated: example NAME -->`.
+ * The example output in the manual: the real commands, run against a simulated cloud
+ * without fencing. A page shows one with `<!-- generated: example NAME -->`.
  */
 
 import { plainText } from '#cli/cli/output.ts';
@@ -19,6 +19,7 @@ import { minimalConfig } from './settings.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4', 'compute-5'];
 const controllers = ['control-1', 'control-2', 'control-3'];
+const { settings } = minimalConfig({ fencing: { mode: 'none' }, vm_disks: 'local' });
 /** Fixed, so that a page changes only if the code does. */
 const seed = 1;
 /** The second at which hosts fail, and the one at which the operator looks at the result. */
@@ -28,7 +29,7 @@ const commandSeconds = 5;
 
 /** Returns a cloud in which these hosts have lost all networks. */
 async function cloudAfterFailure(failed: readonly string[]) {
-	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
+	const cloud = new Cloud(seed, hosts, settings, controllers);
 	const notifications: Notification[] = [];
 	cloud.observerOf = () => ({
 		posted: (body) => {
@@ -43,7 +44,7 @@ async function cloudAfterFailure(failed: readonly string[]) {
 
 /** Returns a cloud in which a switch has restarted, and a host has later crashed and come back. */
 async function cloudAfterOutages() {
-	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
+	const cloud = new Cloud(seed, hosts, settings, controllers);
 	cloud.skipsIdleCycles = true;
 	for (const host of hosts.slice(1, 3)) cloud.networks.cut(host, failureAt, 210, ['storage']);
 	cloud.networks.cut('compute-1', 600, 900);
@@ -85,7 +86,7 @@ const consoleBlock = async (cloud: Cloud, argv: readonly string[]): Promise<stri
  * recovery, and another has crashed and booted within its grace period.
  */
 async function vmExamples(): Promise<Record<string, string>> {
-	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
+	const cloud = new Cloud(seed, hosts, settings, controllers);
 	const { time, nova, engine } = cloud;
 	const programs = new Programs(cloud);
 	[cloud.skipsIdleCycles, nova.resumesVms, engine.waitSeconds] = [true, false, 180];

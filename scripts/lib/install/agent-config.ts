@@ -24,8 +24,8 @@ export interface WatchesAndChecksInput {
 	readonly kvPrefix: string;
 	readonly configFile: string;
 	readonly network: string;
-	/** True if fencing is enabled. This check reads the BMCs. */
-	readonly hasFencingCheck?: boolean;
+	/** False with `fencing.mode: none`, in which the check `fencing` has no BMC to read. */
+	readonly hasFencing?: boolean;
 	/** True if an event program is configured. This check runs it. */
 	readonly hasEventsCheck?: boolean;
 	/** True if Nova can be found through Keystone. In Consul this check is called `Room`. */
@@ -78,7 +78,8 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 		checks: [
 			check('pipeline', '--for', `${checkLimits.pipeline.lifetimeSeconds}s`),
 			check('masakari'),
-			...(input.hasFencingCheck ? [check('fencing')] : []),
+			// It is registered in any mode, so that fencing can be turned on without new files.
+			{ ...check('fencing'), ...(input.hasFencing === false && { status: 'passing' }) },
 			...(input.hasEventsCheck ? [check('events')] : []),
 			// These two start as passing. Otherwise they would be critical until their first run has
 			// ended, which can take minutes.

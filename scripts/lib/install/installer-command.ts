@@ -17,6 +17,7 @@ import { ensureCertificates } from './authorities.ts';
 import { readEmbeddedFiles } from './embedded.ts';
 import { type AgentToInstall, type FileToInstall, installerText } from './installer-script.ts';
 import { readNpmLocation } from './npm-location.ts';
+import { requireAnswersAtFirstInstallation } from './open-questions.ts';
 import {
 	parseRole,
 	type Role,
@@ -158,6 +159,7 @@ const options = {
 async function run(call: Call, args: Arguments<typeof options>): Promise<Result> {
 	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call, args);
 	const host = requireOneArgument(hosts, 'HOST');
+	requireAnswersAtFirstInstallation(config, keysDirectory);
 	await ensureCertificates(config, keysDirectory, call);
 	const secrets = await loadOrCreateSecrets(keysDirectory);
 	const filesWith = (variant: Config) => filesForHost(variant, role, host, keysDirectory, secrets);
@@ -206,6 +208,10 @@ export const installer = defineCommand({
 			'missing, or if it would give a controller the files of a compute host. Nor does it if',
 			'the running cluster has another CA or, on a controller, another gossip key. See',
 			'docs/install-manual.md.',
+		],
+		[
+			'With mode act, a first installation is refused until hostmonitor.yaml sets vm_disks,',
+			'and either sets fencing.mode or has BMCs in its fencing file.',
 		],
 	],
 	run,

@@ -28,6 +28,7 @@ import { readConsulVersion } from './consul-program.ts';
 import { readEmbeddedFiles } from './embedded.ts';
 import { readGossipPort, readScriptCheckSetting } from './existing-agent.ts';
 import { readNpmLocation } from './npm-location.ts';
+import { requireAnswersAtFirstInstallation } from './open-questions.ts';
 import { addressesOf, renderReachChecks } from './reach-checks-file.ts';
 import { loadOrCreateSecrets, readKeyFile, type Secrets, tokenPurposes } from './secrets.ts';
 import { writeOrDiffFiles } from './write-files.ts';
@@ -107,7 +108,7 @@ async function watchesAndChecksFile(
 		kvPrefix,
 		configFile: file,
 		network,
-		hasFencingCheck: fencing.mode !== 'none',
+		hasFencing: fencing.mode !== 'none',
 		hasEventsCheck: config.eventProgram !== undefined,
 		hasCapacityCheck: config.masakari.auth === 'keystone',
 		hasLinksCheck: config.measureLinks,
@@ -296,6 +297,7 @@ async function run(call: Call, { values }: Arguments<typeof options>): Promise<R
 	}
 	const { tls } = config.agents ?? defaultAgents;
 	const mayMakeCertificates = tls && !check;
+	if (certificates && mayMakeCertificates) requireAnswersAtFirstInstallation(config, certificates);
 	const certificateLines =
 		certificates && mayMakeCertificates ? await ensureCertificates(config, certificates, call) : [];
 	if (!out) {

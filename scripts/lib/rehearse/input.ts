@@ -36,7 +36,13 @@ export interface RehearsalInput {
 	readonly mayLackKeys?: boolean;
 	/** The configuration has an event program, so an operator would be told. */
 	readonly hasEvents?: boolean;
+	/** There is no fencing file, and KV has no result of a fencing check that would show BMCs. */
+	readonly lacksFencingFile?: boolean;
 }
+
+/** Whether no host has a BMC. `power-off` needs a fencing file, so that mode is simulated with BMCs. */
+export const hasNoBmcs = ({ settings, lacksFencingFile = false }: RehearsalInput): boolean =>
+	lacksFencingFile && settings.fencing.mode === 'verify';
 
 function kvWithAllHostsUp(
 	networks: readonly string[],

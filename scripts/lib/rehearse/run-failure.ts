@@ -201,7 +201,9 @@ const isAdvised = (
 	{ currentFindings }: Recorder,
 ) =>
 	hosts.some((name) =>
-		currentFindings.some(({ host, fix }) => host === name && fix === commandTexts[kind]({ name })),
+		currentFindings.some(
+			({ host, fix }) => host === name && fix?.startsWith(commandTexts[kind]({ name })),
+		),
 	);
 
 async function runOperatorAction(
@@ -216,6 +218,7 @@ async function runOperatorAction(
 	let refusal: string | null = null;
 	await simulateUntil(run, () => testbed.elapsedSeconds >= at);
 	const disabled = kind in commandTexts ? testbed.disableFailedHosts(hosts) : [];
+	if (kind === 'recoverOff') for (const host of hosts) testbed.cloud.machine(host).enter('off');
 	if (kind === 'switchOff') testbed.switchOff(hosts);
 	else if (kind !== 'repair') {
 		const options = [...(kind === 'recoverOff' ? ['--is-off'] : []), '--reason', 'a rehearsal'];
@@ -233,7 +236,7 @@ async function runOperatorAction(
 		if (unchangedSeconds < settleSeconds) return false;
 		const unreported = hosts.filter((host) => states.currentOf(host) !== 'reported');
 		const isNextCommandAdvised =
-			(kind === 'recover' && isAdvised('recoverOff', unreported, recorder)) ||
+			(['recover', 'switchOff'].includes(kind) && isAdvised('recoverOff', unreported, recorder)) ||
 			(kind === 'switchOff' && isAdvised('recover', unreported, recorder));
 		const isResolved =
 			kind === 'repair'

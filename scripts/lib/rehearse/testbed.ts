@@ -13,7 +13,7 @@ import { Cloud } from '../simulator/cloud.ts';
 import type { MachineState } from '../simulator/machine.ts';
 import { Programs } from '../simulator/programs.ts';
 import type { Controller } from '../simulator/scheduler.ts';
-import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
+import { hasNoBmcs, type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 
 export interface InjectedEvent {
 	readonly at: number;
@@ -69,6 +69,7 @@ export class Testbed {
 		const hasWatches = bystanders.length > 0 || hosts.length <= 20;
 		for (const controller of cloud.controllers)
 			Object.assign(controller, { hasWatches, clockOffsetMs: 0 });
+		cloud.power.hasEntry = () => !hasNoBmcs(input);
 		cloud.power.bmcReading = (host, controller) => {
 			const faults = stored.bmcs[controller]?.value.faults;
 			if (faults?.[host]?.kind === 'foreign') return 'off';

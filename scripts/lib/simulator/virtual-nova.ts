@@ -129,6 +129,14 @@ export class VirtualNova {
 		return this.vms.filter((vm) => vm.host === host && vm.state !== 'deleted');
 	}
 
+	/** By host, how many of its VMs have a local disk, as the capacity forecast would count them. */
+	countLocalDisks(): Record<string, number> {
+		const counts: Record<string, number> = {};
+		for (const { host, state, hasLocalDisk } of this.vms)
+			if (hasLocalDisk && state !== 'deleted') counts[host] = (counts[host] ?? 0) + 1;
+		return counts;
+	}
+
 	copiesOn(host: string): VirtualVm[] {
 		return this.vms.filter(({ copies }) => copies.has(host));
 	}

@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { recover } from '#cli/operate/recover.ts';
 import { status } from '#cli/operate/status/command.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { startCloud } from './operated-cloud.ts';
 
 const disable = ({ nova }: Cloud, host: string, disabledReason = 'firmware') =>
@@ -24,15 +26,24 @@ test('a drained host keeps its power, and causes no event', async () => {
 	assert.match((await run(status)).text, /held-by-drained/);
 });
 
+test('a disabled host with stopped VMs keeps its power, also when a start of one causes a page', async () => {
+	const { cloud, own, run, until, wait, events, pages } = await startCloud();
+	disable(cloud, 'n01');
+	for (const vm of own) cloud.nova.stopVm(vm);
+	cloud.machine('n01').fail('hung', 20);
+	await wait(900);
+	assert.deepEqual(events, []);
+	requestOnVm(cloud.nova, own[0] ?? assert.fail(), 'start', 'owner');
+	await until(() => pages().length > 0);
+	await wait(900);
+	assert.deepEqual([cloud.machine('n01').state, cloud.masakari.rows], ['hung', []]);
+	assert.match(pages()[0]?.text ?? '', /working on n01.* run: hostmonitor recover n01/);
+	await run(recover, 'n01 --reason dead');
+	await until(() => own.every(({ host }) => host !== 'n01'));
+});
+
 const lookalikes: readonly (readonly [string, (cloud: Cloud) => unknown])[] = [
-	['is disabled, but has a VM', (cloud) => disable(cloud, 'n01')],
-	[
-		'is disabled, but has stopped VMs',
-		(cloud) => {
-			disable(cloud, 'n01');
-			for (const vm of cloud.nova.vmsOn('n01')) cloud.nova.stopVm(vm);
-		},
-	],
+	['is disabled, but has running VMs', (cloud) => disable(cloud, 'n01')],
 	['is empty, and disabled by nova-compute', (cloud) => drain(cloud, 'n01', 'AUTO: no libvirt')],
 ];
 for (const [what, prepare] of lookalikes) {

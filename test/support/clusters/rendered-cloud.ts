@@ -12,6 +12,7 @@ import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 import type { Stored } from '#core/model/world.ts';
 import type { GossipAddress } from '#test/support/consul/gossip.ts';
+import { waivers } from '#test/support/waivers.ts';
 import { makeNets, type Nets } from '#test/system/partition/nets.ts';
 import { runBundle } from '../bundle.ts';
 import { type Agent, consulBinary, consulVersion, createAgent } from '../consul/agent.ts';
@@ -161,6 +162,7 @@ function createHost(name: string, index: number, site: Site): RenderedHost {
 		networks: Object.fromEntries(networkEntries),
 		masakari: { endpoint: masakari.url, auth: 'none' },
 		confirm: '8s',
+		...waivers,
 		...site.settings,
 		// These tests kill hosts within minutes of each other, which must not close the storm gate.
 		storm: { at_once: 10, per_hour: 1000 },

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { renderClient, renderServer, renderWatchesAndChecks } from '#cli/install/agent-config.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { valueAt } from '#core/schema/validate.ts';
+import { waivers } from '#test/support/waivers.ts';
 import { eventually } from '../eventually.ts';
 import { atExit, claimCloudNumber, hostAddress, killMarked } from '../processes.ts';
 import { type Agent, consulVersion, createAgent } from './agent.ts';
@@ -249,7 +250,7 @@ async function installPlugins(
 ): Promise<void> {
 	const configFile = controller.writeConfig(settings);
 	const defaults = { networks, hub: networks[0], kvPrefix: 'hostmonitor' };
-	const fencing = (valueAt(settings, '/fencing/mode') ?? 'none') !== 'none';
+	const fencing = valueAt({ ...waivers, ...settings }, '/fencing/mode') !== 'none';
 	for (const network of networks) {
 		const { configDir } = controller.agent(network);
 		const input = {
@@ -258,7 +259,7 @@ async function installPlugins(
 			network,
 			prefix,
 			node,
-			hasFencingCheck: fencing,
+			hasFencing: fencing,
 			hasEventsCheck: 'events' in settings,
 			hasCapacityCheck: valueAt(settings, '/masakari/cloud') !== undefined,
 			// Unlike in production it is off by default, because it would cost every test cloud CPU.
@@ -324,7 +325,7 @@ function createHost(name: string, role: Host['role'], dir: string, agents: reado
 			);
 			const file = join(dir, 'hostmonitor.yaml');
 			// Probes are off: all hosts share one kernel here, so a refused connection proves nothing.
-			const content = { networks, agent_probe: false, ...settings };
+			const content = { networks, agent_probe: false, ...waivers, ...settings };
 			// A check may be reading it.
 			writeFileSync(`${file}.new`, `${JSON.stringify(content, null, '\t')}\n`);
 			renameSync(`${file}.new`, file);

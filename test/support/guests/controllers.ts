@@ -8,6 +8,7 @@ import { execa } from 'execa';
 import type { Finding } from '#checks/model/finding.ts';
 import type { Stored } from '#core/model/world.ts';
 import { fetchNode } from '#dev/build/cached.ts';
+import { waivers } from '#test/support/waivers.ts';
 import type { Nets } from '#test/system/partition/nets.ts';
 import { type NotFound, untilFound } from '../clusters/until-found.ts';
 import { untilSerfHealth } from '../consul/api.ts';
@@ -97,7 +98,7 @@ export async function createControllers(
 	const labSettings = {
 		networks: byNetwork((network) => ({ http_addr: `unix:///run/consul/${network}.sock` })),
 		masakari: { cloud: 'monitor' },
-		vm_disks: 'shared',
+		...waivers,
 		events: { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', eventsFile] },
 		agents: {
 			networks: byNetwork((_, index) => ({

@@ -49,7 +49,8 @@ export function writeInventedCloud(
 		JSON.stringify({
 			networks,
 			masakari: { cloud: 'monitor' },
-			fencing: { mode: 'off' },
+			fencing: { mode: 'power-off' },
+			vm_disks: 'shared',
 			...settings,
 		}),
 	);

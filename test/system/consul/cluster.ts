@@ -14,6 +14,7 @@ import { type Agent, consulBinary, createAgent } from '#test/support/consul/agen
 import { eventually } from '#test/support/eventually.ts';
 import { atExit, claimCloudNumber, hostAddress, killMarked } from '#test/support/processes.ts';
 import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
+import { waivers } from '#test/support/waivers.ts';
 
 export const networks = ['management', 'storage'] as const;
 export const controllers = ['controller-1', 'controller-2', 'controller-3'] as const;
@@ -65,6 +66,7 @@ export async function startCluster(): Promise<Cluster> {
 			networks: byNetwork((network) => ({ http_addr: socketOf(host, network), token_file })),
 			masakari: { endpoint: masakari.url, auth: 'none' },
 			confirm: '5s',
+			...waivers,
 			// All hosts share one kernel here, so probes and pings prove nothing.
 			agent_probe: false,
 			measure_links: false,

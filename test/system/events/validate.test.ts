@@ -37,7 +37,7 @@ test('one run reports problems with sessions, BMCs, host patterns, unmonitored h
 		masakari: { endpoint: masakari.url, auth: 'none' },
 		hosts: { include: ['compute-*', 'rack-*'] },
 		agent_probe: true,
-		fencing: { mode: 'off' },
+		fencing: { mode: 'power-off' },
 		events: { run: ['/bin/true'] },
 	});
 	const { exitCode, stdout, stderr, all } = await runBundle('scripts/hostmonitor', [

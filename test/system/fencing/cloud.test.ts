@@ -51,7 +51,7 @@ before(async () => {
 		{
 			// The tests kill one host after the other, which must not close the storm gate.
 			storm: { at_once: 100, per_hour: 100 },
-			fencing: { mode: 'off', file: fencingFile, timeout: '30s' },
+			fencing: { mode: 'power-off', file: fencingFile, timeout: '30s' },
 		},
 	);
 });

@@ -31,7 +31,7 @@ before(async () => {
 		file,
 		Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])),
 	);
-	await cloud.configure({ fencing: { mode: 'off', file } });
+	await cloud.configure({ fencing: { mode: 'power-off', file } });
 });
 after(async () => {
 	await cloud?.close();

@@ -64,7 +64,7 @@ describe('VMs of a host whose storage network is down', () => {
 		const file = join(dir, 'fencing.yaml');
 		writeFencingFile(file, { [fenced]: bmc.options });
 		bmc.setHostPids(testbed.pids(fenced));
-		await testbed.installHostmonitor({ ...settings, fencing: { mode: 'off', file } });
+		await testbed.installHostmonitor({ ...settings, fencing: { mode: 'power-off', file } });
 		await cloud.host(fenced).agent('storage').kill();
 		bmc.setHostPids(testbed.pids(fenced));
 		const {

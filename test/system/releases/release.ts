@@ -31,7 +31,7 @@ export const hubAgentConfig = renderWatchesAndChecks({
 	configFile: '/etc/hostmonitor/hostmonitor.yaml',
 	prefix: '/usr/lib/hostmonitor',
 	node: '/usr/lib/hostmonitor/bin/node',
-	hasFencingCheck: true,
+	hasFencing: true,
 }).content;
 
 interface Schema {
@@ -75,9 +75,13 @@ export const fileShapes = (): string[] =>
 	]);
 
 /** Returns the digests of these configuration files, by file name. */
-export async function readDigests(dir: string, files: readonly string[]) {
+export async function readDigests(
+	dir: string,
+	files: readonly string[],
+	transform?: (value: unknown) => unknown,
+) {
 	const digestOf = async (file: string) =>
-		[file, (await loadConfig(join(dir, file))).digest] as const;
+		[file, (await loadConfig(join(dir, file), transform)).digest] as const;
 	return Object.fromEntries(await Promise.all(files.map(digestOf)));
 }
 

@@ -20,6 +20,7 @@ import {
 } from '#test/fixtures/samples/clouds.ts';
 import { inDirectory, loadConfigFrom, minimalConfig } from '#test/fixtures/samples/config.ts';
 import { assertIncludes } from '#test/support/assert-includes.ts';
+import { waiverLines } from '#test/support/waivers.ts';
 
 /** Runs `hostmonitor validate` on a configuration with this text, and returns its output. */
 async function validateText(text: string): Promise<string> {
@@ -34,10 +35,8 @@ async function validateText(text: string): Promise<string> {
 	return output.replace(/ +/g, ' ');
 }
 
-const withoutKeystone = minimalConfig.replace(
-	'cloud: monitor',
-	'endpoint: "http://m/v1", auth: none',
-);
+const undecided = minimalConfig.replace('cloud: monitor', 'endpoint: "http://m/v1", auth: none');
+const withoutKeystone = undecided + waiverLines;
 
 /** Validates a configuration with fencing, and with this file of fence agents. */
 function validateWithFencing(
@@ -46,7 +45,7 @@ function validateWithFencing(
 ): Promise<string> {
 	writeFileSync(inDirectory('agents.yaml'), agents);
 	chmodSync(inDirectory('agents.yaml'), 0o600);
-	return validateText(`${withoutKeystone}fencing: { ${fencing} }\n`);
+	return validateText(`${undecided}vm_disks: shared\nfencing: { ${fencing} }\n`);
 }
 
 /** Validates a configuration whose cloud has these `auth` keys. */
@@ -57,7 +56,7 @@ function validateWithCloud(keys: string, mode = 0o640): Promise<string> {
 		mode,
 	);
 	writeTempFile('secure.yaml', 'clouds: {}\n');
-	return validateText(`${minimalConfig}cache_dir: ${directory}\n`);
+	return validateText(`${minimalConfig}${waiverLines}cache_dir: ${directory}\n`);
 }
 
 test('validate shows the settings with their defaults, and the matrix', async () => {
@@ -156,13 +155,29 @@ for (const [mode, isWarned] of [
 	['"off"', true],
 	['power-off', false],
 ] as const) {
-	test(`validate ${isWarned ? 'warns' : 'does not warn'} that fencing.mode: ${mode} enables fencing`, async () => {
+	test(`validate ${isWarned ? 'warns' : 'does not warn'} that fencing.mode: ${mode} counts as verify`, async () => {
 		const agents = 'hosts: { n1: { agent: fence_x } }\n';
 		const text = await validateWithFencing(agents, `mode: ${mode}, file: agents.yaml`);
-		assert.match(text, /^ fencing power-off: enabled/m);
-		assert.equal(/^ fencing\.mode: off ENABLES .* power-off .* none /m.test(text), isWarned);
+		assert.match(text, isWarned ? /^ fencing verify: enabled/m : /^ fencing power-off: enabled/m);
+		assert.equal(
+			/^ fencing\.mode: off is ambiguous.* power-off, verify or none/m.test(text),
+			isWarned,
+		);
 	});
 }
+
+test('validate warns of each question that a file leaves open, and names its choices', async () => {
+	const [fencing, disks, ...others] = (await validateJson(undecided)).warnings;
+	assert.match(fencing, /List the BMCs.* mode: verify .* mode: none/);
+	assert.match(disks, /vm_disks: shared .* vm_disks: ask .* vm_disks: local/);
+	assert.deepEqual(others, []);
+});
+
+test('validate refuses power-off without a fencing file, and only warns with verify', async () => {
+	const validateMode = (mode: string) => validateWithFencing('', `mode: ${mode}, file: lost.yaml`);
+	await assert.rejects(validateMode('power-off'), /lost\.yaml: is missing/);
+	assert.match(await validateMode('verify'), /lost\.yaml: is missing.* every failed host is held/);
+});
 
 test('validate summarizes fencing, and shows no option of a fence agent (I7)', async () => {
 	const text = await validateWithFencing(
@@ -322,7 +337,7 @@ for (const [entry, cause] of [
 ] as const) {
 	test(`validate refuses the exclusion ${entry} with its line, but the file still loads`, async () => {
 		const text = `${withoutKeystone}hosts:\n  exclude:\n    - "n[1:9997],gpu-*,n{a,b}"\n    - ${entry}\n`;
-		const message = new RegExp(`^\\S+:9:7: hosts.exclude\\[1]: .*${cause.source}.*$`);
+		const message = new RegExp(`^\\S+:11:7: hosts.exclude\\[1]: .*${cause.source}.*$`);
 		await assert.rejects(validateText(text), { code: 'CONFIG', message });
 		await loadConfigFrom(text);
 	});
@@ -351,7 +366,7 @@ test('validate warns of an empty matrix file', async () => {
 
 test('validate warns of a file that ends in the middle of a line, unless it ends with a closing bracket', async () => {
 	const cut = await validateText(`${withoutKeystone}hosts:\n  exclude:\n    - n1`);
-	assert.match(cut, /is valid.*validated\.yaml:8:9: .* may be truncated/s);
+	assert.match(cut, /is valid.*validated\.yaml:10:9: .* may be truncated/s);
 	const agents = await validateWithFencing('hosts:\n  n1:\n    agent: fence_ip');
 	assert.match(agents, /agents\.yaml:3:20: .* may be truncated/);
 	const validateMatrix = (text: string) => {

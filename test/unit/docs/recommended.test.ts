@@ -10,7 +10,7 @@ import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 import { readRecommended, type Storage, storages } from '#test/support/recommended.ts';
 
 const load = (storage: Storage) =>
-	loadConfigFor({ fencing: 'none', features: [] }, parse(readRecommended(storage).yaml));
+	loadConfigFor({ fencing: 'none', features: [] }, parse(readRecommended(storage).fullYaml));
 
 for (const storage of storages) {
 	test(`the recommended configuration for ${storage} loads, and agrees with Masakari's`, async () => {
@@ -19,6 +19,11 @@ for (const storage of storages) {
 		assert.ok((masakari.get('wait_period_after_evacuation') ?? 0) > timers.rebuild);
 	});
 }
+
+test('no recommended configuration accepts a risk that only the operator can judge', () => {
+	for (const storage of storages)
+		assert.doesNotMatch(readRecommended(storage).yaml, /vm_disks: (?!ask)|evacuate_vms|kdump/);
+});
 
 test('the pairs of faults are played with the configuration that is recommended for Ceph', async () => {
 	const played = await loadConfigFor(setupFor('recommended', []));
@@ -42,7 +47,7 @@ test("the README's table has the published figures of the year", () => {
 		rows.map(([, cells = '']) => cells.split(' | ').slice(1).map(Number)),
 		[
 			...storages.map((storage) => `recommended-${storage}`),
-			'default',
+			'no-fencing',
 			'upstream-60x1',
 			'upstream-tuned',
 		].map(cellsOf),

@@ -70,10 +70,10 @@ test('to set a key to its documented default changes nothing', () => {
 		// The other keys of that section have an effect only with fencing.
 		const base = section === 'fencing' && name !== 'mode' ? { mode: 'power-off' } : {};
 		const without = minimalConfig(name ? { [section]: base } : {});
-		assert.deepEqual(
-			minimalConfig({ [section]: name ? { ...base, [name]: value } : value }),
-			without,
-			key,
-		);
+		const written = minimalConfig({ [section]: name ? { ...base, [name]: value } : value });
+		// The configuration also tells whether the operator has decided on these two.
+		if (['vm_disks', 'fencing.mode'].includes(key))
+			assert.deepEqual(written.settings, without.settings, key);
+		else assert.deepEqual(written, without, key);
 	}
 });

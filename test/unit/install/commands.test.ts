@@ -1,7 +1,15 @@
 /** Tests `installer`, `render` and `rotate` without a running cloud. */
 
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+	cpSync,
+	existsSync,
+	mkdtempSync,
+	readdirSync,
+	readFileSync,
+	rmSync,
+	writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -24,6 +32,7 @@ writeFileSync(
   management: { http_addr: "unix://${dir}/management.sock" }
   storage: { http_addr: "unix://${dir}/storage.sock" }
 masakari: { cloud: monitor }
+mode: observe
 agents: { directory: ${out} }`,
 );
 
@@ -95,7 +104,7 @@ test('a CA rotation step that reached only one network is finished before the ne
 
 test('agents that exist already get no gossip timings, because their cluster may be shared', async () => {
 	const [fenced, existing] = [join(dir, 'fenced.yaml'), join(dir, 'existing')];
-	writeFileSync(fenced, `${readFileSync(config, 'utf8')}\nfencing: { mode: off }`);
+	writeFileSync(fenced, `${readFileSync(config, 'utf8')}\nfencing: { mode: power-off }`);
 	assert.ok(hasFastGossip((await loadConfig(fenced)).settings));
 	for (const network of ['management', 'storage']) {
 		await hostmonitor(['render', '--config', fenced, '--network', network, '--out', existing]);
@@ -114,4 +123,28 @@ test('an interface that is given as a pattern is left unchanged', () => {
 	for (const name of ['^bond0$', 'en.*', 'eth[01]']) {
 		assert.ok(renderSite({ interface: name }).content.includes(`"${name}\\"`));
 	}
+});
+
+test('a first installation that is to act stops until both questions have an answer, and a later one goes on', async () => {
+	const [file, newKeys] = [join(dir, 'acting.yaml'), join(dir, 'new keys')];
+	const install = (lines: string) => {
+		const networks = `networks: { storage: { http_addr: "unix://${dir}/storage.sock" } }`;
+		writeFileSync(file, `${networks}\nmasakari: { cloud: monitor }\n${lines}\n`);
+		return hostmonitor([
+			'installer',
+			'--role',
+			'compute',
+			'--keys',
+			newKeys,
+			'--config',
+			file,
+			'n1',
+		]);
+	};
+	await assert.rejects(install(''), /List the BMCs.*mode: none.*\n.*vm_disks: shared/);
+	await assert.rejects(install('vm_disks: ask'), /List the BMCs/);
+	await assert.rejects(install('fencing: { mode: none }'), /vm_disks is not set/);
+	assert.ok(!existsSync(newKeys));
+	assert.match(await install('vm_disks: ask\nfencing: { mode: verify }'), /^#!/);
+	assert.match(await install(''), /^#!/);
 });

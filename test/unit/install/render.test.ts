@@ -106,7 +106,7 @@ test('controllers get fast gossip only if fencing powers hosts off and confirm i
 		await run('--role', role, '--out', directory, '--config', config);
 		return JSON.parse(readFileSync(join(directory, 'storage', file), 'utf8')).gossip_lan;
 	};
-	const fenced = 'fencing: { mode: off }';
+	const fenced = 'fencing: { mode: power-off }';
 	assert.equal((await gossipOf(fenced)).probe_interval, '500ms');
 	assert.equal(await gossipOf(fenced, 'compute', 'client.json'), undefined);
 	assert.equal(await gossipOf(`${fenced}\nconfirm: 15s`), undefined);
@@ -297,7 +297,7 @@ test('only the hub watches the snapshots and has the checks, and fencing adds it
 	assert.equal(rendered({ network: 'storage' }).services, undefined);
 	assert.equal(rendered({ network: 'storage' }).watches.length, 1);
 	const { watches, services } = rendered({
-		hasFencingCheck: true,
+		hasFencing: true,
 		kvPrefix: 'ha',
 		serviceToken: 's',
 	});

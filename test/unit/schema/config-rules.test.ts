@@ -36,7 +36,7 @@ testInvalidConfigs([
 	},
 	{
 		name: 'evacuate_vms: auto without fencing, shared disks and Keystone',
-		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}evacuate_vms: auto\n`,
+		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}evacuate_vms: auto\nfencing: { mode: none }\n`,
 		expected: [
 			'6:15: evacuate_vms: auto needs fencing, which proves that a host is off. See docs/fencing.md',
 			'6:15: evacuate_vms: auto needs vm_disks: shared, because an evacuation erases local disks',

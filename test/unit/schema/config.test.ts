@@ -78,7 +78,8 @@ test('the minimal configuration gets every documented default', async () => {
 			hosts: { include: ['*'], exclude: [], servers: false },
 			storm: { atOnce: 1, perHour: 2 },
 			agentProbe: true,
-			fencing: { mode: 'none' },
+			fencing: { mode: 'verify' },
+			holdsForDisks: true,
 		},
 		sameAs: {},
 		matrix: defaultMatrix(['management', 'tenant', 'storage']),
@@ -125,15 +126,16 @@ test("every key is applied, networks keep the file's order, and paths are relati
 	assert.equal(config.kvPrefix, 'ha/host_monitor');
 });
 
-test('the fencing modes power-off and off give the same settings and the same digest', async () => {
-	assert.deepEqual(
-		await loadConfigFrom(`${minimalConfig}fencing: { mode: power-off, readings: 2 }\n`),
-		await loadConfigFrom(`${minimalConfig}fencing: { mode: off, readings: 2 }\n`),
+test('the fencing mode off counts as verify, also beside settings that need a power-off', async () => {
+	const off = await loadConfigFrom(
+		`${minimalConfig}fencing: { mode: off }\nstorm: { recover_after: 5m }\n`,
 	);
+	const verify = await loadConfigFrom(`${minimalConfig}fencing: { mode: verify }\n`);
+	assert.deepEqual([off.settings, off.digest], [verify.settings, verify.digest]);
 });
 
 test('enabled fencing gets its defaults or the given values, and its file is relative to the configuration', async () => {
-	const off = await loadConfigFrom(`${minimalConfig}fencing: { mode: off }\n`);
+	const off = await loadConfigFrom(`${minimalConfig}fencing: { mode: power-off }\n`);
 	const readings = { readings: 3, timeoutMs: 10_000 };
 	assertIncludes(off.settings.fencing, { mode: 'power-off', ...readings, forceDown: true });
 	assert.equal(off.fencingFile, inDirectory('fencing.yaml'));
@@ -154,7 +156,16 @@ test('enabled fencing gets its defaults or the given values, and its file is rel
 const swapped = minimalConfig.replace(/( {2}tenant.*\n)( {2}storage.*\n)/, '$2$1');
 const digests: readonly { name: string; text: string; same: boolean }[] = [
 	{ name: 'the mode changes', text: `mode: observe\n${minimalConfig}`, same: true },
-	{ name: 'a default is written out', text: `${minimalConfig}confirm: 15000ms\n`, same: true },
+	{
+		name: 'a default is written out',
+		text: `${minimalConfig}fencing: { mode: verify }\n`,
+		same: true,
+	},
+	{
+		name: 'confirm has its default, which shortens the grace period',
+		text: `${minimalConfig}confirm: 15000ms\n`,
+		same: false,
+	},
 	{
 		name: 'the keys are reordered',
 		text: minimalConfig.replace(/(networks:[\s\S]*)(masakari.*\n)/, '$2$1'),
@@ -169,7 +180,7 @@ const digests: readonly { name: string; text: string; same: boolean }[] = [
 		same: false,
 	},
 	{ name: 'a limit changes', text: `${minimalConfig}storm: { at_once: 9 }\n`, same: false },
-	{ name: 'fencing is enabled', text: `${minimalConfig}fencing: { mode: off }\n`, same: false },
+	{ name: 'fencing is waived', text: `${minimalConfig}fencing: { mode: none }\n`, same: false },
 	{ name: 'the hub changes', text: `${minimalConfig}hub: storage\n`, same: false },
 	{ name: 'the networks are reordered', text: swapped, same: false },
 ];
@@ -181,12 +192,12 @@ for (const { name, text, same: isSame } of digests) {
 	});
 }
 
-test('of the values of vm_disks, only ask holds hosts and changes the digest', async () => {
+test('of the values of vm_disks, only ask holds hosts, and has the digest of a file without it', async () => {
 	const { digest } = await loadConfigFrom(minimalConfig);
 	for (const value of ['shared', 'local', 'ask']) {
 		const config = await loadConfigFrom(`${minimalConfig}vm_disks: ${value}\n`);
 		assert.equal(config.settings.holdsForDisks === true, value === 'ask');
-		assert.equal(config.digest !== digest, value === 'ask');
+		assert.equal(config.digest === digest, value === 'ask');
 	}
 });
 
@@ -219,14 +230,16 @@ test('the configuration path comes from --config, else from the environment, els
 });
 
 for (const fencing of ['none', 'power-off']) {
-	test(`with the fencing mode ${fencing} an unreachable host waits 45 s unless confirm is set, and the digest is the same`, async () => {
+	test(`with the fencing mode ${fencing} an unreachable host waits 45 s unless confirm is set, which the digest shows`, async () => {
 		const config = `${minimalConfig}fencing: { mode: ${fencing} }\n`;
 		const configs = [await loadConfigFrom(config), await loadConfigFrom(`${config}confirm: 15s\n`)];
 		assert.deepEqual(
 			configs.map(({ settings }) => gracePeriodMs({ storage: 'down' }, settings)),
 			[45_000, 15_000],
 		);
-		assert.equal(configs[0]?.digest, configs[1]?.digest);
+		const explicit = await loadConfigFrom(`${config}confirm: 15s\ngrace_period: 15s\n`);
+		assert.notEqual(configs[1]?.digest, configs[0]?.digest);
+		assert.equal(configs[1]?.digest, explicit.digest);
 	});
 }
 

@@ -265,6 +265,12 @@ export function forecastCloud(cloud: Cloud, failedHosts: readonly string[] = [])
 		vms_never_moved: vms.length - moved.length,
 		...(stayReasons.size > 0 && { never_moved_because: [...stayReasons].sort() }),
 		vms_with_own_disk: moved.filter(({ hasOwnDisk }) => hasOwnDisk).length,
+		own_disks_by_host: Object.fromEntries(
+			[...vmsByHost(cloud.vms.filter(({ hasOwnDisk }) => hasOwnDisk))].map(([host, { length }]) => [
+				host,
+				length,
+			]),
+		),
 		not_counted: uncountedOn(hosts, cloud),
 		...((failedHosts.length > 0 || cloud.hosts.some(({ isUp }) => !isUp)) && {
 			down_hosts_fit: downHostsThatFit(cloud, new Set(failedHosts)),

@@ -21,6 +21,7 @@ import {
 	findingTraits,
 	sourceOf,
 } from '../../model/finding-traits.ts';
+import { bmcFault } from '../../outage/bmc-faults.ts';
 import { finding } from '../../report/findings/findings.ts';
 import { isDownForMostHosts } from '../../report/findings/hosts/cut-off-hosts.ts';
 import { bmcFaultFinding } from '../../report/findings/protection/fencing-findings.ts';
@@ -32,7 +33,7 @@ import {
 	publishedCodes,
 	publishedLifetimeMs,
 } from '../../report/findings/published-findings.ts';
-import { bmcFault, unfenceableFinding } from '../../report/status/protection.ts';
+import { unfenceableFinding } from '../../report/status/protection.ts';
 
 /** An `undecided` one sends neither an event nor an all-clear: another failure explains or hides it. */
 export type Impairment =

@@ -5,6 +5,7 @@
 
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
+import { reasons } from '../../messages/reasons.ts';
 import { rekeyByHost } from '../../model/host-match.ts';
 import {
 	addresslessDeviceIdOf,
@@ -107,7 +108,7 @@ export function openFence(
 			return messageOf(error);
 		}
 		const found = agents.get(host) ?? byConsulName(agents).get(host);
-		if (found === undefined) return 'no fence agent is configured for this host';
+		if (found === undefined) return reasons.noBmcEntry;
 		const toOutlet = (entry: FenceAgent) => outletOf(entry, found);
 		return { primary: found.primary.map(toOutlet), fallback: found.fallback.map(toOutlet) };
 	};

@@ -42,6 +42,8 @@ export interface Fence {
 	powerOn(host: string): Promise<PowerOffResult>;
 	/** Returns the ids of the host's BMC and PDUs, each once. */
 	devicesOf(host: string): Promise<readonly string[]>;
+	/** Whether the fencing file can be read, and has no entry for the host. */
+	lacksEntry(host: string): boolean;
 }
 
 /** A BMC, or one outlet of a PDU or chassis. */
@@ -280,6 +282,7 @@ export function powerControl(
 			cutByFallback.add(host);
 			return second;
 		},
+		lacksEntry: (host) => configuredOutletsOf(host) === reasons.noBmcEntry,
 		devicesOf: async (host) => {
 			const outlets = outletsOf(host);
 			const all = typeof outlets === 'string' ? [] : [...outlets.primary, ...outlets.fallback];

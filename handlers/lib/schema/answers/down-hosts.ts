@@ -1,4 +1,4 @@
-/** The part of a cached capacity report that a cycle reads. A report without a forecast does not parse. */
+/** The part of a cached capacity report that an observation reads. A report without a forecast does not parse. */
 
 import * as shape from '../../base/shape.ts';
 import { parserOf } from '../parse.ts';
@@ -7,7 +7,10 @@ export const parseDownHostsForecast = parserOf(
 	'down-hosts-forecast',
 	shape.object({
 		read_at: shape.epochMs,
-		outlook: shape.object({ down_hosts_fit: shape.optional(shape.recordOf(shape.boolean)) }),
+		outlook: shape.object({
+			down_hosts_fit: shape.optional(shape.recordOf(shape.boolean)),
+			own_disks_by_host: shape.optional(shape.recordOf(shape.count)),
+		}),
 	}),
 );
 

@@ -119,10 +119,12 @@ function* fencingModeProblems(source: OperatorFile): Generator<Problem> {
 	const fencingMode = valueAt(source.value, path);
 	if (typeof fencingMode !== 'boolean') return;
 	const cause = fencingMode ? '' : ' (Ansible turns an unquoted off into false)';
-	const advice = 'Write power-off to have failed hosts powered off, or none to disable fencing';
+	const advice =
+		'Write power-off to have failed hosts powered off, verify to wait until they are off, or none to disable fencing';
 	yield { path, message: `${fencingMode} is not a fencing mode${cause}. ${advice}` };
 }
 
+/** A file with the mode `off` must load, whatever else it has. */
 const powersOff = (source: OperatorFile): boolean =>
 	['power-off', 'off'].includes(textAt(source, '/fencing/mode') ?? '');
 
@@ -154,7 +156,7 @@ function* recoverAfterProblems(source: OperatorFile): Generator<Problem> {
 function* evacuateVmsProblems(source: OperatorFile): Generator<Problem> {
 	const path = '/evacuate_vms';
 	if (textAt(source, path) !== 'auto') return;
-	if ((textAt(source, '/fencing/mode') ?? 'none') === 'none')
+	if (textAt(source, '/fencing/mode') === 'none')
 		yield {
 			path,
 			message: 'auto needs fencing, which proves that a host is off. See docs/fencing.md',

@@ -15,7 +15,7 @@ const groups = [
 			'recommended-ceph': 'recommended for Ceph',
 			'recommended-block': 'recommended for block storage',
 			'recommended-nfs': 'recommended for NFS',
-			default: 'defaults',
+			'no-fencing': 'without fencing',
 			'no-rack-hold': 'racks not held (not advised)',
 		},
 	},

@@ -12,7 +12,6 @@ function missingLines({ config, hasFallbacks }: ChecklistFacts): string[] {
 	const waitMs = settings.masakariWaitMs ?? Infinity;
 	return [
 		fencing.mode !== 'power-off' && 'fencing.mode: power-off',
-		!fencing.kdump && 'fencing.kdump: true',
 		needsSecondProof &&
 			'fencing.block if all disks and volumes are in one Ceph, or else a PDU as fallback',
 		!storm.recoverAfterMs && `storm.recover_after: ${isOnNfs ? '10m' : '5m'}`,

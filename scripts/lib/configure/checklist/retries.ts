@@ -1,6 +1,6 @@
 /** The point of the checklist about Masakari's retries, which exactly one engine should make. */
 
-import { type ChecklistFacts, note, ok, open, type Point } from './point.ts';
+import { type ChecklistFacts, ok, open, type Point } from './point.ts';
 
 const option = 'process_unfinished_notifications_interval';
 
@@ -8,7 +8,7 @@ export function retriesPoint({ config }: ChecklistFacts): Point {
 	const { retryingEngines: count } = config.settings;
 	const thenTell = 'Then run the playbook again, or set masakari.retrying_engines to 1';
 	if (count === undefined)
-		return note(
+		return open(
 			"unknown how many of Masakari's engines retry. Several can evacuate one VM twice",
 			`set ${option} to -1 on all engines but one, and masakari.retrying_engines to 1`,
 		);

@@ -6,6 +6,7 @@ import { waitOfRebuild } from '#checks/report/findings/vms/auto-evacuation.ts';
 import { expiryAdvice } from '#checks/restart/masakari-work.ts';
 import { type HostPlan, isAction, type Step } from '#checks/restart/plan.ts';
 import type { DownCause } from '#checks/restart/request.ts';
+import { mayHaveLocalDisk } from '#core/decide/gates/disks.ts';
 import { destinationsOf, openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
 import type { Obstacle } from '#core/decide/vms/restart.ts';
 import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
@@ -13,7 +14,13 @@ import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
 import { capitalize, countText, fixes } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { type Output, table } from '../../cli/output.ts';
-import { printable, stoppedText, strayGuestStep, type VmNamer } from '../vms/vm-texts.ts';
+import {
+	disksText,
+	printable,
+	stoppedText,
+	strayGuestStep,
+	type VmNamer,
+} from '../vms/vm-texts.ts';
 import { strayBindingsText } from './repair-texts.ts';
 
 const resetText = (id: string): string =>
@@ -113,7 +120,7 @@ function actionRow(step: Step, { masakari }: HostPlan, nameOf: VmNamer): string[
 	const why =
 		decision.kind === 'start'
 			? stoppedText(step)
-			: `Masakari has ${masakari === 'lost' ? 'stalled' : 'given up'}${inNova?.bootsFromVolume ? '' : '; boots from an image'}`;
+			: `Masakari has ${masakari === 'lost' ? 'stalled' : 'given up'}${mayHaveLocalDisk(inNova) ? `; ${disksText(inNova)}` : ''}`;
 	return [`${decision.kind}${vm.on ? ` on ${vm.on}` : ''}`, nameOf(vm), why];
 }
 

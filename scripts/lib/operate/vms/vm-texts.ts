@@ -4,6 +4,7 @@ import type { DownVm, HostVms } from '#checks/restart/down-vms.ts';
 import { masakariStateOf } from '#checks/restart/masakari-work.ts';
 import type { MasakariProgress } from '#core/decide/vms/restart.ts';
 import { fixes, shorten } from '#core/messages/text.ts';
+import type { Vm } from '#core/model/openstack.ts';
 import {
 	isHitByFailure,
 	type ListedVm,
@@ -99,4 +100,10 @@ export function whyDownText(down: DownVm, world: World): string {
 	return status === 'UNKNOWN'
 		? 'Nova cannot reach its cell'
 		: `${printable(status)}, but Nova has yet to show that it runs`;
+}
+
+/** Says whether a VM has a disk that is no volume. */
+export function disksText(vm: Vm | undefined): string {
+	if (!vm?.bootsFromVolume) return 'boots from an image';
+	return vm.mayHaveEphemeralDisk ? 'may have an ephemeral disk' : 'boots from a volume';
 }

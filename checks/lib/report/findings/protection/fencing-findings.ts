@@ -122,9 +122,10 @@ export function findBmcFaults(
 	const faults: Record<string, BmcFault> = {};
 	for (const [host, reading] of readings) {
 		const failed = reading?.kind === 'error' ? reading : undefined;
-		const readError = failed?.isInEntry
-			? failed.error
-			: failed && reasons.bmcUnreadable(failed.error);
+		const readError =
+			failed?.isInEntry || failed?.error === reasons.noBmcEntry
+				? failed.error
+				: failed && reasons.bmcUnreadable(failed.error);
 		const error = obstacles.get(host) ?? readError;
 		if (error !== undefined) faults[host] = { kind: 'unusable', error };
 		if (isContradicted(host, reading, vectors)) faults[host] = { kind: 'foreign' };

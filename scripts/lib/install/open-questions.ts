@@ -1,0 +1,47 @@
+/**
+ * Masakari is notified only if a host's old VMs cannot write, and no disk is lost. Only the operator
+ * can say how hostmonitor may know either. Until then it holds failed hosts, so `validate` warns of an
+ * open question, and a first installation that is to act stops at one.
+ */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { ConfigError } from '#core/base/errors.ts';
+import { loadFencing } from '#core/io/config/load-config.ts';
+import type { Config } from '#core/schema/files/config.ts';
+
+export const disksChoice =
+	'write vm_disks: shared if all hosts keep them in one Ceph pool or NFS export, vm_disks: ask to decide for each failed host, or vm_disks: local to accept losing them. See docs/storage.md';
+
+const disksQuestion = `vm_disks is not set, so a failed host waits for you unless Nova shows that all its disks are volumes. An evacuation erases other disks if they are local: ${disksChoice}`;
+
+const fencingQuestion = (file: string) =>
+	`${file} is missing or has no hosts, so every failed host waits until you confirm that it is off. List the BMCs: see docs/fencing.md. To confirm each host yourself, write fencing: { mode: verify }. Only if you accept that two copies of a VM can write to one disk, write fencing: { mode: none }`;
+
+/** Returns a text for each of the two questions that the files leave open, with its choices. */
+export function openQuestions({ declared, fencingFile, vmDisks }: Config): string[] {
+	const isFencingOpen =
+		declared.fencing.mode === undefined && fencingFile && loadFencing(fencingFile).size === 0;
+	return [
+		...(isFencingOpen ? [fencingQuestion(fencingFile)] : []),
+		...(vmDisks === undefined ? [disksQuestion] : []),
+	];
+}
+
+/**
+ * Throws a ConfigError if a first installation would act with an open question. An installation is the
+ * first if its keys directory has no CA yet. A later one goes on, because the cloud depends on it.
+ */
+export function requireAnswersAtFirstInstallation(config: Config, keysDirectory: string): void {
+	const { file, settings } = config;
+	if (settings.mode !== 'act' || existsSync(join(keysDirectory, settings.hub, 'ca.pem'))) return;
+	const questions = openQuestions(config);
+	if (questions.length === 0) return;
+	throw new ConfigError(
+		[
+			`${file}: with mode: act, a first installation needs your decision. Nothing was changed.`,
+			...questions,
+			'To decide later, write mode: observe.',
+		].join('\n'),
+	);
+}
