@@ -38,9 +38,9 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 	},
 	drained: {
 		condition:
-			'it was [disabled in Nova and had no VM](maintenance.md#a-host-that-is-drained-in-nova) when it went down',
-		reason: 'Somebody is probably working on the host, and an evacuation would bring no VM back',
-		end: 'the host is back, or Nova lists a VM on it',
+			'it was [disabled in Nova and ran no VM](maintenance.md#a-host-that-is-drained-in-nova) when it went down',
+		reason: 'Somebody is probably working on the host, for example on its firmware',
+		end: 'the host is back. There is no timeout',
 	},
 	overdue: {
 		condition: 'it was still down when its maintenance expired',
@@ -104,9 +104,9 @@ const descriptions: Readonly<Record<GateName, Description>> = {
 	},
 	disks: {
 		condition:
-			'you have set [`vm_disks: ask`](storage.md#local-disks), and a VM does not boot from a volume, or Nova does not list the VMs',
-		reason: 'An evacuation rebuilds a local disk from its image, and its data is lost',
-		end: 'the host is back, or Nova shows that all its VMs boot from volumes',
+			'[`vm_disks`](storage.md#local-disks) is `ask` or not set, and a VM has a root or ephemeral disk that is no volume, or Nova does not list the VMs',
+		reason: 'An evacuation erases a disk that is local to the host',
+		end: 'the host is back, or Nova shows that all those disks are volumes',
 	},
 	nova: {
 		condition:

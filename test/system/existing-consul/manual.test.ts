@@ -108,7 +108,12 @@ after(async () => {
 });
 
 test('the one block of commands ends with passing checks, and no advice about a playbook or certificates', async () => {
-	const printed = await sh(`exec 2>&1\n${blockOf('existing-consul.md', 'sh')}`);
+	// The page leaves two lines to the operator, as comments.
+	const commands = blockOf('existing-consul.md', 'sh').replaceAll(
+		/^# (?=fencing:|vm_disks:)/gm,
+		'',
+	);
+	const printed = await sh(`exec 2>&1\n${commands}`);
 	const checks = await untilChecksPass('hostmonitor');
 	assert.ok(checks.includes('hostmonitor-pipeline') && checks.includes('hostmonitor-masakari'));
 	const [status, online] = [await sh('hostmonitor status'), await validate()];

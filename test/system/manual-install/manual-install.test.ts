@@ -15,6 +15,7 @@ import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { providePackages } from '#test/support/package.ts';
+import { waiverLines } from '#test/support/waivers.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-manual-'));
@@ -33,7 +34,7 @@ networks:
     cert_file: /etc/consul.d/storage/agent.pem
     key_file: /etc/consul.d/storage/agent-key.pem
 masakari: { endpoint: "http://10.77.0.1:15868/v1", auth: none }
-agents:
+${waiverLines}agents:
   networks:
     management: { interface: bond0, port: 9300, join: [10.78.0.1, 10.78.0.3, 10.78.0.4] }
     storage: { interface: bond0.100, join: [10.79.0.1, 10.79.0.3, 10.79.0.4] }
