@@ -60,7 +60,9 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		command: nodeTest('test/system/hosts/*.test.ts'),
 		part: {
 			wholeIn: 'weekly',
-			command: quick(nodeTest(filesOf('hosts', 'ansible', 'ansible-storage'))),
+			command: quick(
+				nodeTest(filesOf('hosts', 'ansible', 'ansible-storage', 'ansible-open-points')),
+			),
 		},
 		covers: [
 			...hosts,

@@ -46,7 +46,8 @@ const variables = () => ({
 	hostmonitor_bmc_username: 'admin',
 	hostmonitor_bmc_password: bmcPassword,
 	hostmonitor_bmc_defaults: { options: { cipher: 3 } },
-	hostmonitor_config: { confirm: `${confirmSeconds}s` },
+	hostmonitor_events: ['/bin/true'],
+	hostmonitor_config: { confirm: `${confirmSeconds}s`, vm_disks: 'shared' },
 });
 
 async function runPlaybook(further: object, ...options: readonly string[]): Promise<string> {

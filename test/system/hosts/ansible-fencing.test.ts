@@ -43,6 +43,7 @@ function writeExamples(page: string, names: readonly string[]): void {
 		const text = (examples[i] ?? assert.fail(`${page} has no example for ${name}`))
 			.replace('bmc_username: hostmonitor', 'bmc_username: admin')
 			.replace('username: hostmonitor', 'username: admin, cipher: 3')
+			.replace('{ metrics_dir', '{ vm_disks: shared, metrics_dir')
 			.replace('quote it', bmcPassword);
 		writeFileSync(pathOf(name), text);
 	}
@@ -60,6 +61,8 @@ function writeInventory(): void {
 		hostmonitor_storage_interface: 'host0',
 		hostmonitor_masakari: { endpoint: 'http://10.77.0.1:15868/v1', auth: 'none' },
 		hostmonitor_matrix: pathOf('matrix.yaml'),
+		hostmonitor_events: ['/bin/true'],
+		hostmonitor_config: { vm_disks: 'shared' },
 	};
 	const at = (number: number) => ({ ansible_host: `10.77.0.${number + 1}` });
 	const control = { hosts: { h1: at(1) } };
@@ -143,6 +146,8 @@ describe('fencing with the playbook', slow, () => {
 	const invalidVariables = [
 		['hostmonitor_fencing=off', /hostmonitor_fencing: .*Write power-off .* or none/],
 		['{"hostmonitor_config": {"fencing": {"mode": false}}}', /Write power-off .* or none/],
+		['{"hostmonitor_config": {"fencing": {"mode": "off"}}}', /Write power-off .* or none/],
+		['{"hostmonitor_config": {"fencing": null}}', /fencing must be a mapping/],
 		['{"hostmonitor_bmc": {}}', /hostmonitor_bmc: .* not set for compute-1, compute-2/],
 		['{"hostmonitor_bmc": {"options": {"ip": "10.9.0.1"}}}', /h3 has the same BMC as h2/],
 		['hostmonitor_matrix=/etc/passwd', /hostmonitor-install\/matrix\.yaml:\d/],
@@ -238,9 +243,15 @@ describe('fencing with the playbook', slow, () => {
 		assert.deepEqual(changed, []);
 	});
 
+	test('with verify and no BMC, the run ends well, and calls no host protected', async () => {
+		const { output } = await runPlaybook(0, '-e', 'hostmonitor_fencing=verify');
+		assert.match(output, /0 of 2 hosts are protected/);
+	});
+
 	test("with the variables of kolla-ansible's page, the cloud is ready to act", async () => {
+		const input = '[DEFAULT]\nwait_period_after_evacuation = 360\n';
 		for (const file of ['masakari-engine/masakari.conf', 'nova-api/nova.conf'])
-			await hosts.sh('h1', `echo '[DEFAULT]' | install -D -m 644 /dev/stdin /etc/kolla/${file}`);
+			await hosts.sh('h1', `cat | install -D -m 644 /dev/stdin /etc/kolla/${file}`, { input });
 		const ownVariables = {
 			hostmonitor_deployment_dir: workDir,
 			hostmonitor_mode: 'observe',

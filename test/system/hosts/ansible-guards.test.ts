@@ -114,9 +114,10 @@ for (const [name, mode, validate, exitCode, expected] of [
 		const vars = {
 			...cloud,
 			_hostmonitor_before: { rc: 0 },
+			_hostmonitor_lists_no_bmc: false,
 			_hostmonitor_preflight_script: `set -e; cd "$(mktemp -dp ${workDir})"; printf '${config}' >hostmonitor.yaml`,
 			_hostmonitor_input_files: '',
-			_hostmonitor_settings: { mode: 'act' },
+			_hostmonitor_settings: { mode: 'act', fencing: { mode } },
 			hostmonitor_keys: join(workDir, 'keys'),
 		};
 		const postTasks = [{ debug: { var: '_hostmonitor_warnings' } }];

@@ -1,21 +1,11 @@
 /** Tests what the role finds out about each host's addresses and disks, on this machine. */
 
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
 import { slow } from '#test/support/suites/slow.ts';
-import { roleDir, runTasks, workDir, writeFakeProgram } from './local-tasks.ts';
-
-function writeTree(files: Readonly<Record<string, string>>): string {
-	const dir = mkdtempSync(join(workDir, 'host-'));
-	for (const [path, text] of Object.entries(files)) {
-		mkdirSync(dirname(join(dir, path)), { recursive: true });
-		writeFileSync(join(dir, path), text);
-	}
-	return dir;
-}
+import { roleDir, runTasks, workDir, writeFakeProgram, writeTree } from './local-tasks.ts';
 
 const runScript = async (name: string, args: string[], env: Record<string, string>) =>
 	JSON.parse(
@@ -47,39 +37,58 @@ const setting = (service: string, key: string, value: unknown, hosts: string[], 
 	...more,
 });
 const onNas = { service: 'nova-compute', kind: 'files', path: 'nas:/vms', hosts: ['h1'] };
-const verified = { shared_disks_verified: true, disk_stores: ['nas:/vms'] };
+const stores = { disk_stores: ['nas:/vms'] };
+const inUse = `nova: ${JSON.stringify(stores)}\n`;
+const proven = { is_shared: true, local_disks: [], resumes_guests: [] };
+const unproven = { ...proven, is_shared: false };
+const unsafe = { is_shared: false, local_disks: ['h2'], resumes_guests: ['h2'] };
+const noted = (notes: object) => `# found on the hosts: ${JSON.stringify(notes)}\n`;
 
-/** What was found, what follows, and what is installed. With that, h2 is left out. test_storage.py has the rules. */
+/** What was found, what is noted of it, and what is installed. With that, h2 is left out. test_storage.py has the rules. */
 const clouds = [
 	[
-		'--limit keeps what was verified',
+		'--limit keeps the proof of shared disks',
 		[],
-		'shared',
-		verified,
-		{ vm_disks: 'shared', nova: verified },
+		proven,
+		stores,
+		`${inUse}vm_disks: shared\n${noted(proven)}`,
 	],
 	[
-		'--limit keeps local disks',
+		'--limit keeps what 0.10.0 has found, but not its vm_disks: local',
 		[],
-		'local',
-		{ local_disks: ['h2'], disk_stores: ['nas:/vms'] },
-		{ vm_disks: 'local', nova: { local_disks: ['h2'] } },
+		unsafe,
+		stores,
+		'nova:\n    local_disks:\n    - h2\n    resumes_guests:\n    - h2\nvm_disks: local\n',
+	],
+	['--limit keeps what is unsafe', [], unsafe, stores, `vm_disks: ask\n${noted(unsafe)}`],
+	[
+		'--limit keeps the proof of 0.10.0',
+		[],
+		proven,
+		stores,
+		`nova: ${JSON.stringify({ ...stores, shared_disks_verified: true })}\nvm_disks: shared\n`,
 	],
 	[
-		'a host is not read, and what no API shows is handed on',
+		"an operator's earlier shared is no proof",
+		[],
+		unproven,
+		stores,
+		`${inUse}vm_disks: shared\n${noted(unproven)}`,
+	],
+	[
+		'a host that is not read proves nothing, and what no API shows is handed on',
 		[
 			setting('nova-api', 'service_down_time', 300, ['h1']),
 			setting('nova-compute', 'resume_guests_state_on_host_boot', true, ['h2']),
 		],
-		'',
-		{ service_down_time: '300s', resumes_guests: ['h2'], disk_stores: ['nas:/vms'] },
+		{ ...unproven, resumes_guests: ['h2'] },
+		{ service_down_time: '300s', ...stores },
 	],
 ] as const;
 
-clouds.forEach(([what, found, vm_disks, nova, earlier], index) => {
-	test(`vm_disks is ${vm_disks || 'not set'} if ${what}`, index === 1 ? {} : slow, async () => {
-		const installed = Object.entries(earlier ?? {}).map(([k, v]) => `${k}: ${JSON.stringify(v)}\n`);
-		const dir = writeTree({ 'installed.yaml': `mode: act\n${installed.join('')}` });
+clouds.forEach(([title, found, notes, nova, earlier], index) => {
+	test(title, index === 1 ? {} : slow, async () => {
+		const dir = writeTree({ 'installed.yaml': `mode: act\n${earlier ?? ''}` });
 		const unmarked = setting('masakari-engine', 'evacuate_all_instances', false, ['h1'], {
 			default: true,
 		});
@@ -106,8 +115,8 @@ clouds.forEach(([what, found, vm_disks, nova, earlier], index) => {
 		});
 		const facts = JSON.parse(atob(/FACTS ([\w+/=]+)/.exec(output)?.[1] ?? ''));
 		assert.deepEqual(
-			[facts.vm_disks, facts.nova, facts.room],
-			[vm_disks, nova, { evacuate_all_instances: engines.length === 1 }],
+			[facts.notes, facts.nova, facts.room],
+			[notes, nova, { evacuate_all_instances: engines.length === 1 }],
 		);
 	});
 });

@@ -62,7 +62,7 @@ const foundEntry = (number: number) => ({
 	options: { ip: `10.9.0.${number}`, lanplus: true },
 });
 
-async function render(exitCode: 0 | 2, cloud: Cloud) {
+async function render(cloud: Cloud) {
 	const { hardware, bmcs, vars = login, installed = '' } = cloud;
 	for (const [host, its] of Object.entries(hardware)) writePython(host, its);
 	writeFileSync(installedFile, installed || "  # the playbook's section: block\n");
@@ -84,14 +84,14 @@ async function render(exitCode: 0 | 2, cloud: Cloud) {
 		{ debug: { var: '_hostmonitor_warnings' }, run_once: true },
 	];
 	const options = { hosts: Object.keys(hardware), inventory, postTasks };
-	const output = await runTasks(exitCode, 'fencing-file', allVars, options);
+	const output = await runTasks(0, 'fencing-file', allVars, options);
 	const text = readFileSync(fencingFile, 'utf8');
 	return { output, text, file: parse(text) };
 }
 
 test("a login is enough for fencing.yaml, and the inventory's values win", slow, async () => {
 	const pdu = { agent: 'fence_apc_snmp', options: { ip: '10.9.1.1', plug: 7 } };
-	const { output, file } = await render(0, {
+	const { output, file } = await render({
 		hardware: { h1: server(1), h2: server(2), h3: server(3), h4: server(4) },
 		bmcs: {
 			h1: null,
@@ -118,24 +118,25 @@ test("a login is enough for fencing.yaml, and the inventory's values win", slow,
 	assert.doesNotMatch(output, /secret/);
 });
 
-test('a host without an address is named with the cause and the variable', slow, async () => {
-	const { output } = await render(2, {
+test('a host without an address gets no entry, and is named with the cause', slow, async () => {
+	const { output, file } = await render({
 		hardware: { h1: {}, h2: { channels: { 1: '0.0.0.0' } } },
 		bmcs: { h1: null, h2: null, h3: null },
 	});
+	assert.equal(file.hosts, null);
+	assert.equal(loadFencing(fencingFile).size, 0);
 	for (const part of [
-		/hostmonitor_bmc: no address/,
-		/for h1: it has no \/dev\/ipmi0/,
-		/for h2: its BMC has no usable IPv4 address/,
-		/for h3: --limit leaves it out/,
+		/h1: .*it has no \/dev\/ipmi0/,
+		/h2: .*its BMC has no usable IPv4 address/,
+		/h3: .*--limit leaves it out/,
 	])
 		assert.match(output, part);
 });
 
 test('a host that is left out, or whose BMC fails, keeps what was found', slow, async () => {
 	const bmcs = { h1: null, h2: null };
-	const { text } = await render(0, { hardware: { h1: server(1), h2: server(2) }, bmcs });
-	const again = await render(0, { hardware: { h1: identityOf(1) }, bmcs, installed: text });
+	const { text } = await render({ hardware: { h1: server(1), h2: server(2) }, bmcs });
+	const again = await render({ hardware: { h1: identityOf(1) }, bmcs, installed: text });
 	assert.equal(again.text, text);
 	assert.match(again.output, /h2: BMC 10.9.0.2 \(from an earlier run, because --limit/);
 });
@@ -143,7 +144,7 @@ test('a host that is left out, or whose BMC fails, keeps what was found', slow, 
 const block = { hostmonitor_block: { mon_host: '10.2.0.1' } };
 
 test('with a block in Ceph, a host without an address is a warning', slow, async () => {
-	const { output, file } = await render(0, {
+	const { output, file } = await render({
 		hardware: { h1: { ...server(1), channels: { 1: '10.9.0.1 dhcp' } }, h2: {}, h3: server(3) },
 		bmcs: { h1: null, h2: null, h3: false },
 		vars: { ...login, ...block },
@@ -157,7 +158,7 @@ test('with a block in Ceph, a host without an address is a warning', slow, async
 test('without hostmonitor_bmc_username, no host gets an entry by itself', slow, async () => {
 	const defaults = { agent: 'fence_ipmilan', options: { username: 'admin' } };
 	const given = { options: { ip: '10.9.9.1' } };
-	const { file } = await render(0, {
+	const { file } = await render({
 		hardware: { h1: server(1), h2: server(2) },
 		bmcs: { h1: given, h2: null },
 		vars: { hostmonitor_bmc_defaults: defaults, ...block },

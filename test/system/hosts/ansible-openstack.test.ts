@@ -1,24 +1,11 @@
 /** Tests how the role reads and judges the settings of Nova and Masakari, on this machine. */
 
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
 import { slow } from '#test/support/suites/slow.ts';
-import { roleDir, runTasks, workDir } from './local-tasks.ts';
-
-type Files = Readonly<Record<string, string>>;
-
-/** Returns a new directory with these files. */
-function writeTree(files: Files): string {
-	const dir = mkdtempSync(join(workDir, 'etc-'));
-	for (const [path, text] of Object.entries(files)) {
-		mkdirSync(dirname(join(dir, path)), { recursive: true });
-		writeFileSync(join(dir, path), text);
-	}
-	return dir;
-}
+import { type Files, roleDir, runTasks, writeTree } from './local-tasks.ts';
 
 const interval = (value: number | string) => `[DEFAULT]\nreport_interval = ${value}\n`;
 const main = 'nova/nova.conf';
@@ -68,9 +55,9 @@ for (const [name, files, expected] of cases) {
 }
 
 /** Returns the warnings and Masakari's wait, for the controller h1 and the compute hosts h2 and h3. */
-async function judge(files: Files, settings: object, controllers = ['h1']) {
+async function judge(files: Files, settings: object) {
 	const vars = {
-		hostmonitor_controllers: controllers,
+		hostmonitor_controllers: ['h1'],
 		hostmonitor_computes: ['h2', 'h3'],
 		hostmonitor_admin: 'admin',
 		_hostmonitor_is_encrypted: true,
@@ -99,22 +86,24 @@ test('each harmful setting is one warning, with its file and its hosts', slow, a
 		'kolla/masakari-api/masakari.conf': '[keystone_authtoken]\nservice_type = ha\n',
 		'kolla/masakari-engine/masakari.conf': `${masakari}[DEFAULT]\nwait_period_after_evacuation = 600\n`,
 		'kolla/nova-api/nova.conf': '[DEFAULT]\nservice_down_time = 120\n',
-		'kolla/nova-compute/nova.conf': `${interval(30)}resume_guests_state_on_host_boot = yes\nsync_power_state_interval = -1\n`,
+		'kolla/nova-compute/nova.conf': `${interval(30)}sync_power_state_interval = -1\n`,
 	};
-	assert.deepEqual(await judge(files, { mode: 'act', evacuate_vms: 'auto' }), [
-		'service_type is volume in kolla/cinder-api/cinder.conf on h1',
-		'service_type is not set in kolla/glance-api/glance-api.conf on h1',
-		'service_type is ha in kolla/masakari-api/masakari.conf on h1',
-		'wait_period_after_service_update is 90 in kolla/masakari-engine/masakari.conf on h1',
-		'wait_period_after_evacuation is 600 in kolla/masakari-engine/masakari.conf on h1',
-		'evacuate_all_instances is false in kolla/masakari-engine/masakari.conf on h1',
-		'service_type is not set in kolla/nova-api/nova.conf on h1',
-		'resume_guests_state_on_host_boot is true in kolla/nova-compute/nova.conf on h2, h3',
-		'sync_power_state_interval is -1 in kolla/nova-compute/nova.conf on h2, h3',
-		'send_service_user_token is false in kolla/nova-compute/nova.conf on h2, h3',
-		'report_interval is 30 in kolla/nova-compute/nova.conf on h2, h3',
-		'wait: 90s',
-	]);
+	assert.deepEqual(
+		await judge(files, { mode: 'act', fencing: { mode: 'none' }, evacuate_vms: 'auto' }),
+		[
+			'service_type is volume in kolla/cinder-api/cinder.conf on h1',
+			'service_type is not set in kolla/glance-api/glance-api.conf on h1',
+			'service_type is ha in kolla/masakari-api/masakari.conf on h1',
+			'wait_period_after_service_update is 90 in kolla/masakari-engine/masakari.conf on h1',
+			'wait_period_after_evacuation is 600 in kolla/masakari-engine/masakari.conf on h1',
+			'evacuate_all_instances is false in kolla/masakari-engine/masakari.conf on h1',
+			'service_type is not set in kolla/nova-api/nova.conf on h1',
+			'sync_power_state_interval is -1 in kolla/nova-compute/nova.conf on h2, h3',
+			'send_service_user_token is false in kolla/nova-compute/nova.conf on h2, h3',
+			'report_interval is 30 in kolla/nova-compute/nova.conf on h2, h3',
+			'wait: 90s',
+		],
+	);
 });
 
 test('settings that fit those of hostmonitor are no warning', slow, async () => {
@@ -134,7 +123,7 @@ test("Cinder's service_type must be in the catalog, and the warning has the valu
 		hostmonitor_computes: [],
 		hostmonitor_admin: 'admin',
 		_hostmonitor_is_encrypted: true,
-		_hostmonitor_settings: { mode: 'act', start_vms: 'auto' },
+		_hostmonitor_settings: { mode: 'act', fencing: { mode: 'none' }, start_vms: 'auto' },
 		_hostmonitor_python: 'python3',
 		_hostmonitor_etc: writeTree({
 			'kolla/cinder-api/cinder.conf': '[keystone_authtoken]\nservice_type = volumev3',
@@ -149,44 +138,3 @@ test("Cinder's service_type must be in the catalog, and the warning has the valu
 		/service_type is volumev3 .* Set it to block-storage in/,
 	);
 });
-
-for (const [interval, warnings] of [
-	[120, ['Several Masakari engines retry failed evacuations, on h1, h2']],
-	[-1, []],
-] as const) {
-	test(
-		`two engines with a retry interval of ${interval} s cause ${warnings.length} warnings`,
-		slow,
-		async () => {
-			const conf = `[DEFAULT]\nwait_period_after_evacuation = 360\nprocess_unfinished_notifications_interval = ${interval}`;
-			const files = { 'kolla/masakari-engine/masakari.conf': conf };
-			assert.deepEqual(await judge(files, { mode: 'act' }, ['h1', 'h2']), [
-				...warnings,
-				'wait: 180s',
-			]);
-		},
-	);
-}
-
-for (const [wait, pluggingTimeout, canOvertake] of [
-	[0, 300, true],
-	[0, 60, false],
-	[300, 300, true],
-] as const) {
-	test(
-		`a wait of ${wait} s beside a vif_plugging_timeout of ${pluggingTimeout} s is ${canOvertake ? 'a' : 'no'} warning`,
-		slow,
-		async () => {
-			const files = {
-				'kolla/masakari-engine/masakari.conf': `[DEFAULT]\nwait_period_after_service_update = ${wait}`,
-				'kolla/nova-compute/nova.conf': `[DEFAULT]\nvif_plugging_timeout = ${pluggingTimeout}`,
-			};
-			const warning =
-				'wait_period_after_evacuation is 90 in kolla/masakari-engine/masakari.conf on h1';
-			assert.deepEqual(await judge(files, { mode: 'act', fencing: { mode: 'power-off' } }), [
-				...(canOvertake ? [warning] : []),
-				`wait: ${wait}s`,
-			]);
-		},
-	);
-}

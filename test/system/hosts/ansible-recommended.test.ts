@@ -120,7 +120,7 @@ for (const [title, variables, networks, rowCount] of cablings) {
 	});
 }
 
-test('with one storage interface, the configuration is that of 0.7.0', slow, async () => {
+test('without further variables, both safe answers are written', slow, async () => {
 	const agentOf = (name: string) => ({
 		http_addr: `unix:///run/consul/${name}.sock`,
 		token_file: '/etc/hostmonitor/consul.token',
@@ -131,6 +131,8 @@ test('with one storage interface, the configuration is that of 0.7.0', slow, asy
 		networks: Object.fromEntries(entries.map(([name]) => [name, agentOf(name)])),
 		mode: 'act',
 		masakari: { cloud: 'monitor' },
+		fencing: { mode: 'verify' },
+		vm_disks: 'ask',
 		agents: { controllers: 1, networks: Object.fromEntries(sites) },
 	});
 });

@@ -38,6 +38,7 @@ test('if one installer of a large cloud cannot be generated, the output names th
 	);
 	const vars = {
 		_hostmonitor_settings: { plenty: largeInput },
+		_hostmonitor_nova_facts: { notes: {} },
 		hostmonitor_controllers: ['h1'],
 		_hostmonitor_host: '{{ inventory_hostname }}',
 	};

@@ -1,15 +1,15 @@
 /** Runs the role's reading of the storage on this machine. test_storage.py has the rows of its rules. */
 
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
 import { slow } from '#test/support/suites/slow.ts';
 import { type AnsibleRelease, ansibleBinDir, installAnsibleReleases } from './ansible-releases.ts';
-import { runTasks, workDir, writeFakeProgram } from './local-tasks.ts';
+import { checkCloud } from './local-cloud.ts';
+import type { Files } from './local-tasks.ts';
 
-test('the rules about storage and about lost settings pass their own tests', async () => {
+test('the rules about storage, open points and lost settings pass their own tests', async () => {
 	await execa(join(ansibleBinDir(), 'python3'), [
 		'-B',
 		join(import.meta.dirname, 'test_storage.py'),
@@ -19,7 +19,8 @@ test('the rules about storage and about lost settings pass their own tests', asy
 const cinderConf = (backends: string) => `[DEFAULT]\nenabled_backends = ${backends}
 [rbd]\nvolume_driver = cinder.volume.drivers.rbd.RBDDriver\nrbd_user = volumes\n`;
 const cephCloud = {
-	'kolla/nova-compute/nova.conf': '[libvirt]\nimages_type = rbd\n',
+	'kolla/nova-compute/nova.conf':
+		'[libvirt]\nimages_type = rbd\n[service_user]\nsend_service_user_token = true\n',
 	'kolla/nova-compute/ceph.conf': '[global]\nmon_host = 10.2.0.1\n',
 	'kolla/cinder-volume/cinder.conf': cinderConf('rbd'),
 	'kolla/cinder-volume/ceph/ceph.conf': '[global]\nmon_host = 10.2.0.1\n',
@@ -34,56 +35,17 @@ const noBackends = {
 };
 const recommended = { ...noBackends, hostmonitor_recommended: 'ceph' };
 
-/** h1 is the controller, h2 the compute host, and s1 runs only cinder-volume. s2 is unreachable. */
-function summarize(
+const readyToAct = {
+	hostmonitor_block: { key: 's3cret' },
+	hostmonitor_events: ['/bin/true'],
+};
+
+const summarize = (
 	exitCode: 0 | 2,
-	files: object,
+	files: Files,
 	more: object,
 	release: AnsibleRelease = 'usual',
-) {
-	const etc = mkdtempSync(join(workDir, 'etc-'));
-	for (const [path, text] of Object.entries(files)) {
-		mkdirSync(dirname(join(etc, path)), { recursive: true });
-		writeFileSync(join(etc, path), text);
-	}
-	writeFakeProgram(
-		'ip',
-		'[ "$2" != route ] || echo "$4 dev eth1 src 10.2.0.$(printenv OWN || echo 50)"',
-	);
-	writeFakeProgram('python-in-play', 'OWN=21 exec python3 "$@"');
-	const vars = {
-		hostmonitor_controllers: ['h1'],
-		hostmonitor_computes: ['h2'],
-		hostmonitor_management_interface: 'eth0',
-		hostmonitor_storage_interface: 'eth1',
-		hostmonitor_block: { key: 's3cret' },
-		_hostmonitor_own_interfaces: { management: 'eth0', tenant: 'eth0', storage: 'eth1' },
-		_hostmonitor_addresses: { management: '10.0.0.21', storage: '10.2.0.21' },
-		_hostmonitor_bindable: { stdout: '{}' },
-		_hostmonitor_volume_hosts: ['s1'],
-		_hostmonitor_read_paths: [join(etc, 'pasted.yml')],
-		_hostmonitor_inventory_config: {},
-		_hostmonitor_is_encrypted: true,
-		_hostmonitor_python: 'python-in-play',
-		_hostmonitor_etc: etc,
-		_hostmonitor_installed_fencing: join(etc, 'fencing.yaml'),
-		...more,
-	};
-	const inventory = {
-		s1: {},
-		s2: { ansible_connection: 'ssh', ansible_ssh_executable: join(workDir, 'no-ssh') },
-	};
-	writeFakeProgram('no-ssh', 'exit 255');
-	const postTasks = [
-		{ hostmonitor_print: { text: '{{ _hostmonitor_masakari_lines }}' }, run_once: true },
-	];
-	return runTasks(exitCode, 'summary', vars, {
-		hosts: ['h1', 'h2'],
-		inventory,
-		postTasks,
-		release,
-	});
-}
+) => checkCloud(exitCode, files, { ...readyToAct, ...more }, { release });
 
 for (const release of ['oldest', 'newest'] as const) {
 	test(
@@ -115,6 +77,14 @@ test('the configuration for Ceph is refused beside an array', async () => {
 	);
 });
 
+test('in the mode observe, that is only a warning', slow, async () => {
+	const output = await summarize(0, withArray, { ...recommended, hostmonitor_mode: 'observe' });
+	assert.match(
+		output,
+		/WARNING: This stops a run in the mode act\. hostmonitor_block: .*still write/,
+	);
+});
+
 test('an inventory of 0.8.0 only gets a warning for that', slow, async () => {
 	const output = await summarize(0, withArray, { hostmonitor_fencing: 'power-off' });
 	assert.match(output, /WARNING: hostmonitor_block: .*still write/);
@@ -138,17 +108,6 @@ test('an unreachable host of cinder-volume is a warning, and keeps its address',
 	});
 	assert.match(output, /cinder-volume: 10.2.0.50, 10.2.0.51 .*unknown on s2/s);
 });
-
-for (const [what, conf] of [
-	['local', '[libvirt]\nimages_type = lvm\n'],
-	['unknown', 'no line of oslo.config'],
-]) {
-	test(`a recommended configuration asks before it erases ${what} disks`, slow, async () => {
-		const files = { ...cephCloud, 'kolla/nova-compute/nova.conf': conf };
-		const vars = { hostmonitor_recommended: 'nfs', hostmonitor_block: {} };
-		assert.match(await summarize(0, files, vars), /"VM disks: ask"/);
-	});
-}
 
 test('no configuration is named while a cinder.conf is missed', slow, async () => {
 	const { 'kolla/cinder-volume/cinder.conf': _, ...files } = cephCloud;

@@ -8,7 +8,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, before, type TestContext, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
@@ -49,6 +49,9 @@ const storm = { at_once: 3, per_hour: 10 };
 /** The playbook derives this from openstack-ansible's defaults. */
 const room = { max_instances_per_host: 50 };
 
+/** The hosts have local disks, and no BMCs. */
+const vm_disks = 'local';
+
 const env = {
 	ANSIBLE_FORKS: '20',
 	ANSIBLE_HOME: workDir,
@@ -83,14 +86,14 @@ function writeDeploymentFiles(): void {
 	writeJson('globals.d/network.yml.old', { network_interface: 'bond1' });
 	writeJson('globals.d/hostmonitor.yaml', {
 		hostmonitor_storage_interface: 'storage',
-		hostmonitor_config: { storm, room },
+		hostmonitor_config: { storm, room, vm_disks },
 	});
 	writeJson('openstack_deploy/user_a.yml', { management_bridge: 'br-mgmt' });
 	writeJson('openstack_deploy/user_variables.yml', {
 		management_bridge: 'host0',
 		nova_nfs_client: [{ local_path: '/var/lib/nova/images' }],
 		nova_nova_conf_overrides: { keystone: { url: unevaluableVariables.keystone_url } },
-		hostmonitor_config: { storm },
+		hostmonitor_config: { storm, vm_disks },
 	});
 	writeJson('openstack_deploy/group_vars/all.yml', {});
 }
@@ -156,6 +159,8 @@ function writeInventory({ vars, children }: Inventory = kollaInventory(computes)
 		hostmonitor_consul: consulBinary(),
 		hostmonitor_clouds: join(workDir, 'clouds.yaml'),
 		hostmonitor_admin: 'admin',
+		hostmonitor_fencing: 'none',
+		hostmonitor_events: ['/bin/true'],
 	};
 	const all = { vars: { ...unevaluableVariables, ...vars, ...roleVars }, children };
 	writeFileSync(join(workDir, 'inventory.yml'), JSON.stringify({ all }));
@@ -216,7 +221,6 @@ before(async () => {
 		input: '[DEFAULT]\nreport_interval = 30\n',
 	});
 	await hosts.sh('h5', 'systemd-run -q --socket-property=ListenStream=5001 true');
-	await hosts.sh('h2', 'systemd-run -q --unit kolla-masakari_hostmonitor-container sleep infinity');
 	for (const host of ['h1', 'h2', 'h6'])
 		initialStates.set(host, await hosts.sh(host, listSystemState));
 	const openstack = join(root, 'test/system/hosts/stand-in-process.ts');
@@ -262,9 +266,12 @@ const invalidVariables = [
 		'hostmonitor_name={{ inventory_hostname | replace("h4", "h44") }}',
 		/hostmonitor_name of a compute host: .* Nova has no compute host h44,/,
 	],
-	['{"hostmonitor_config": {"confrm": "15s"}}', /hostmonitor_config, .* unknown key "confrm"/],
 	[
-		'{"hostmonitor_config": {"agents": {"networks": {"storage": {"port": 5000}}}}}',
+		'{"hostmonitor_config": {"vm_disks": "local", "confrm": "15s"}}',
+		/hostmonitor_config, .* unknown key "confrm"/,
+	],
+	[
+		'{"hostmonitor_config": {"vm_disks": "local", "agents": {"networks": {"storage": {"port": 5000}}}}}',
 		/hostmonitor_config: another program listens on port 5001/,
 	],
 ] as const;
@@ -278,6 +285,24 @@ for (const [index, [variable, expectedError]] of invalidVariables.entries()) {
 		assert.deepEqual(changedHosts(all), []);
 	});
 }
+
+const oldMonitor = 'kolla-masakari_hostmonitor-container';
+const oldMonitorPattern = new RegExp(`own host monitor runs on h2, .* disable --now ${oldMonitor}`);
+
+async function startOldMonitor(t: TestContext): Promise<void> {
+	await hosts.sh('h2', `systemd-run -q --unit ${oldMonitor} sleep infinity`);
+	t.after(() => hosts.sh('h2', `systemctl stop ${oldMonitor}`));
+}
+
+test('a first installation without answers stops before it changes anything', slow, async (t) => {
+	await startOldMonitor(t);
+	const unanswered = { hostmonitor_fencing: '', hostmonitor_config: {} };
+	const { exitCode, all } = await runPlaybook('-e', JSON.stringify(unanswered));
+	assert.equal(exitCode, 2, all);
+	assert.match(all, /^fatal: .*hostmonitor_fencing: no BMC .*vm_disks: .* locally on h4,/m);
+	assert.match(all, oldMonitorPattern);
+	assert.deepEqual(changedHosts(all), []);
+});
 
 test('a limit without the controllers is refused, with one that works', slow, async () => {
 	const { exitCode, all } = await runPlaybook('--limit', 'h5');
@@ -381,11 +406,15 @@ test('one command brings bare hosts to a protected cloud, and says what it found
 		/"Network storage: storage, 10.79.0.2 on h1"/,
 		/"VM disks: local/,
 		/"WARNING: report_interval is 30 in \/etc\/kolla\/nova-compute\/nova.conf on h4\./,
-		/"not ready to act. To fix: .*alarms/,
-		/own host monitor runs on h2, .* disable --now kolla-masakari_hostmonitor-container"/,
+		/"not ready to act. To fix: .*retries/,
 	])
 		assert.match(output, line);
 	assert.doesNotMatch(output, /unencrypted/);
+});
+
+test("the tag verify warns if Masakari's own host monitor runs again", slow, async (t) => {
+	await startOldMonitor(t);
+	assert.match(await runPlaybookOk('--tags', 'verify'), oldMonitorPattern);
 });
 
 test('each controller reads the capacity soon after the installation', async () => {
@@ -406,7 +435,7 @@ test("rehearse takes the guide's export of KV, and warns of one without the toke
 	assert.match(await rehearse(exportKv.replace(/-token-file \S+/, '')), warning);
 });
 
-test("with kolla-ansible's defaults, status says that a recovery erases disks", async () => {
+test('with vm_disks: local, status says that a recovery erases disks', async () => {
 	assert.match(await hosts.sh('h1', 'hostmonitor status'), /^vm_disks: local: /m);
 });
 
@@ -470,6 +499,7 @@ test(
 		const change = {
 			storm,
 			room,
+			vm_disks,
 			confirm: '20s',
 			agents: { networks: { storage: { port: 9320 } } },
 		};
@@ -584,7 +614,13 @@ test(
 	async () => {
 		for (const name of ['ceph-common', 'ipmitool'])
 			await hosts.sh('h3', installRecordedPackage(name));
-		await runPlaybookOk(...removal, '-e', 'hostmonitor_delete_kv=true');
+		// Neither an open point nor an invalid fencing mode keeps an operator from removing hostmonitor.
+		const unsafe = { hostmonitor_events: [], hostmonitor_config: { fencing: { mode: 'off' } } };
+		await runPlaybookOk(
+			...removal,
+			'-e',
+			JSON.stringify({ ...unsafe, hostmonitor_delete_kv: true }),
+		);
 		for (const [host, initialState] of initialStates) {
 			assert.deepEqual(
 				(await hosts.sh(host, listSystemState)).split('\n'),

@@ -1,9 +1,9 @@
 /** Runs single task files of the role on this machine, with stubs for the programs that they call. */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { after, before } from 'node:test';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
@@ -19,6 +19,18 @@ after(() => rmSync(workDir, { recursive: true, force: true }));
 
 export const writeFakeProgram = (name: string, text: string) =>
 	writeFileSync(join(workDir, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+
+export type Files = Readonly<Record<string, string>>;
+
+/** Returns a new directory with these files. */
+export function writeTree(files: Files): string {
+	const dir = mkdtempSync(join(workDir, 'etc-'));
+	for (const [path, text] of Object.entries(files)) {
+		mkdirSync(dirname(join(dir, path)), { recursive: true });
+		writeFileSync(join(dir, path), text);
+	}
+	return dir;
+}
 
 /**
  * Runs a task file and then `postTasks` on `hosts`, asserts the exit code, and returns Ansible's

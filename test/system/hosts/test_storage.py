@@ -11,6 +11,7 @@ from typing import Any
 ROLE = Path(__file__).parents[3] / "scripts/ansible/roles/hostmonitor"
 sys.path.insert(0, str(ROLE / "filter_plugins"))
 
+import open_points  # noqa: E402
 import replaced  # noqa: E402
 import storage  # noqa: E402
 import storage_objections  # noqa: E402
@@ -28,7 +29,7 @@ CINDER_CONF, SHARES = "kolla/cinder-volume/cinder.conf", "kolla/cinder-volume/nf
 Files = dict[str, Any]
 
 
-def read_host(files: Files) -> Any:
+def read_host(files: Files, role: str = "compute") -> Any:
     """Runs the role's script on these files below /etc, whose path replaces ROOT. A Path becomes a link."""
     with tempfile.TemporaryDirectory() as root:
         for name, text in files.items():
@@ -37,7 +38,7 @@ def read_host(files: Files) -> Any:
                 Path(root, name).symlink_to(text)
             elif text is not None:
                 Path(root, name).write_text(text.replace("ROOT", root))
-        command = [sys.executable, "-IS", str(ROLE / "files/read_openstack.py"), root, f"{root}/kolla", "compute"]
+        command = [sys.executable, "-IS", str(ROLE / "files/read_openstack.py"), root, f"{root}/kolla", role]
         output = subprocess.check_output(command, env={"HOSTMONITOR_SYS": root, "HOSTMONITOR_PROC": root}, text=True)
     assert "s3cret" not in output
     return json.loads(output)
@@ -92,6 +93,12 @@ def disks_of(*computes: Files, declared: str = "shared", earlier: Any = None) ->
     names = [f"n{index + 1}" for index in range(len(computes))]
     inventory = dict.fromkeys(names + ([] if earlier is None else ["n9"]), declared)
     return storage.nova_disks(read_cloud(*computes), names, inventory, earlier or {})
+
+
+def kind_of(disks: Any) -> str:
+    """Returns what the files prove. That is empty if they neither prove shared disks nor contradict them."""
+    kinds = {"shared": disks["is_shared"], "local": disks["local_hosts"], "several": disks["has_several_stores"]}
+    return " ".join(kind for kind, holds in kinds.items() if holds)
 
 
 def routes_of(found: Any) -> Any:
@@ -335,14 +342,18 @@ class NovaDisks(unittest.TestCase):
             ("one cluster under two names", [one, renamed], "shared"),
             ("a common monitor", [one, in_ceph("mon_host = m2,m1")], "shared"),
             ("one export", [nas, nas], "shared"),
-            ("two clusters under one name", [one, in_ceph("fsid = b\nmon_host = m1")], ""),
-            ("other monitors", [one, in_ceph("mon_host = m2")], ""),
-            ("two pools", [one, in_ceph("fsid = a", "images_rbd_pool = ssd")], ""),
-            ("two exports", [nas, mounted("nfs4 nas:/more rw")], ""),
+            ("two clusters under one name", [one, in_ceph("fsid = b\nmon_host = m1")], "several"),
+            ("other monitors", [one, in_ceph("mon_host = m2")], "several"),
+            ("two pools", [one, in_ceph("fsid = a", "images_rbd_pool = ssd")], "several"),
+            ("two exports", [nas, mounted("nfs4 nas:/more rw")], "several"),
+            ("two servers of NFS", [mounted(f"nfs {name}:/vms nolock") for name in "ab"], "several"),
             ("an export of each host itself", [mounted("nfs4 localhost:/vms rw")] * 2, ""),
             ("a volume at a loopback address", [mounted("fuse.glusterfs 127.0.0.1:vms rw")] * 2, ""),
+            ("a volume through two peers", [mounted(f"fuse.glusterfs {name}:vms rw") for name in "ab"], ""),
             ("one CephFS", [mounted(f"ceph m1:/ rw,name={name},mds_namespace=a") for name in "ab"], "shared"),
-            ("two CephFS of one cluster", [mounted(f"ceph m1:/ rw,mds_namespace={name}") for name in "ab"], ""),
+            ("CephFS through two monitors", [mounted(f"ceph {name}:6789:/vms rw") for name in "ab"], ""),
+            ("CephFS through two users", [mounted(f"ceph {name}@fsid.fs=/vms rw") for name in "ab"], ""),
+            ("two CephFS of one cluster", [mounted(f"ceph m1:/ rw,mds_namespace={name}") for name in "ab"], "several"),
             ("no ceph.conf", [in_ceph(None), in_ceph(None)], ""),
             ("a ceph.conf outside the container", [one, of_the_host], ""),
             ("no nova.conf", [one, {}], ""),
@@ -363,34 +374,95 @@ class NovaDisks(unittest.TestCase):
             ("one local disk", [one, mounted("xfs /dev/sdb rw")], "local"),
         ]:
             with self.subTest(title):
-                self.assertEqual(disks_of(*hosts)["vm_disks"], expected)
+                self.assertEqual(kind_of(disks_of(*hosts)), expected)
 
     def test_the_inventory_counts_only_where_the_files_do_not_decide(self) -> None:
-        self.assertEqual(disks_of(in_ceph("fsid = a"), declared="local")["vm_disks"], "shared")
-        self.assertEqual(disks_of({NOVA_CONF: ""}, declared="local")["vm_disks"], "local")
+        self.assertEqual(kind_of(disks_of(in_ceph("fsid = a"), declared="local")), "shared")
+        self.assertEqual(kind_of(disks_of({NOVA_CONF: ""}, declared="local")), "local")
+        self.assertEqual(kind_of(disks_of({}, declared="local")), "")
 
     def test_an_export_is_one_store_with_the_oldest_version_that_locks(self) -> None:
         for sources, expected in [(["nfs4 n:/a rw", "nfs n:/a rw"], "n:/a (NFS 3)"), (["nfs n:/a nolock"], "n:/a")]:
             self.assertEqual(disks_of(*map(mounted, sources))["stores"], [expected])
 
     def test_an_earlier_run_stands_in_for_the_hosts_that_are_left_out(self) -> None:
-        def installed(store: str, is_verified: bool = True, vm_disks: str = "shared") -> Any:
-            return {"vm_disks": vm_disks, "nova": {"disk_stores": [store], "shared_disks_verified": is_verified}}
+        def noted(store: str, is_shared: bool = True, **more: Any) -> Any:
+            return {"disk_stores": [store], "is_shared": is_shared, **more}
 
         pool, ceph = "the pool rbd of the Ceph cluster a", in_ceph("fsid = a")
         rows: list[tuple[Files, Any, tuple[str, int]]] = [
-            (ceph, installed(pool), ("shared", 1)),
-            (mounted("nfs4 n:/a rw"), installed("n:/a"), ("shared", 1)),
-            (in_ceph("fsid = b"), installed(pool), ("", 2)),
-            (ceph, installed(pool, is_verified=False), ("", 1)),
-            (ceph, installed(pool, vm_disks="local"), ("local", 1)),
-            (ceph, installed("the pool rbd of /etc/ceph/ceph.conf"), ("", 1)),
+            (ceph, noted(pool), ("shared", 1)),
+            (mounted("nfs4 n:/a rw"), noted("n:/a"), ("shared", 1)),
+            (in_ceph("fsid = b"), noted(pool), ("several", 2)),
+            (ceph, noted(pool, is_shared=False), ("", 1)),
+            (ceph, noted(pool, is_shared=False, local_disks=["n9"]), ("local", 1)),
+            (ceph, noted(pool, is_shared=False, local_disks=["n1"]), ("", 1)),
+            (ceph, noted("the pool rbd of /etc/ceph/ceph.conf"), ("", 1)),
             (ceph, {}, ("", 1)),
         ]
         for host, earlier, expected in rows:
             with self.subTest(earlier):
                 disks = disks_of(host, earlier=earlier)
-                self.assertEqual((disks["vm_disks"], len(disks["stores"])), expected)
+                self.assertEqual((kind_of(disks), len(disks["stores"])), expected)
+
+
+def points_of(*engines: str, nova: str = "", **facts: Any) -> str:
+    """Returns the open points of the engines e1, e2 and so on, and of the compute host n1, with these [DEFAULT]."""
+    settings = [{**each, "hosts": ["n1"]} for each in read_host({NOVA_CONF: f"[DEFAULT]\n{nova}"})]
+    for index, lines in enumerate(engines):
+        own = read_host({"kolla/masakari-engine/masakari.conf": f"[DEFAULT]\n{lines}"}, "controller")
+        settings += [{**each, "hosts": [f"e{index + 1}"]} for each in own]
+    settled = {
+        "fencing": {"is_answered": True, "without_entry": [], "without_address": [], "lacks_ceph_key": False},
+        "vm_disks": {"value": "ask", "is_answered": True},
+        "disks": {},
+        "resuming_hosts": [],
+        "engines": [],
+        "own_retrying_engines": [],
+        "has_keystone": True,
+        "has_alerts": True,
+        "kolla_config_dir": "/k",
+    }
+    return "\n".join(open_points.open_points({**settled, "settings": settings, **facts}))
+
+
+class OpenPoints(unittest.TestCase):
+    def test_the_options_that_can_give_a_vm_two_guests_are_open(self) -> None:
+        wait = "wait_period_after_evacuation = "
+        retries, idle = f"{wait}360", f"{wait}360\nprocess_unfinished_notifications_interval = -1"
+        both = ["e1", "e2"]
+        for title, points, expected in [
+            ("one engine retries", points_of(idle, retries, idle), "^$"),
+            ("two do", points_of(idle, retries, retries), r"on e2, e3\. .* = -1` .* of /k/masakari/e3/\S+$"),
+            ("one of two is not read", points_of(retries, engines=both), "could not read it .* on e2,"),
+            ("the operator has counted them", points_of(engines=both, own_retrying_engines=[1]), "^$"),
+            ("the operator has counted two", points_of(own_retrying_engines=[2]), "says that 2 "),
+            ("the files contradict that count", points_of(retries, retries, own_retrying_engines=[1]), "several"),
+            ("the only engine is not read", points_of(engines=["e1"]), "^$"),
+            ("the default wait", points_of(""), r"it is 90 on e1\. .* = 360` .* of /k/masakari/e1/\S+$"),
+            ("a wait as long as Nova's", points_of(f"{wait}300"), "it is 300 on e1"),
+            ("a shorter wait of Nova", points_of("", nova="vif_plugging_timeout = 60"), "^$"),
+            ("a longer one", points_of(retries, nova="vif_plugging_timeout = 600"), r"twice\. For .* n1, .* = 300`"),
+            ("a deciding value is not understood", points_of(f"{wait}$x"), r"^wait_\w+: unknown on e1"),
+            ("another value is not", points_of(nova="report_interval = $x"), "^$"),
+            ("a file is not", points_of(nova="nonsense"), r"^resume_.* unknown on n1.*nova.conf:2"),
+            ("a host that is left out resumes", points_of(resuming_hosts=["n9"]), "true on n9.* earlier run"),
+        ]:
+            with self.subTest(title):
+                self.assertRegex(points, expected)
+
+    def test_only_the_name_of_one_store_lets_shared_pass_beside_several(self) -> None:
+        nas, other, local = mounted("nfs4 nas:/vms rw"), mounted("nfs4 nas:/more rw"), mounted("xfs /dev/sdb rw")
+        rows: list[tuple[list[Files], list[str], str]] = [
+            ([nas, other], [], r"disk_stores: \['nas:/more \(NFS 4\)'\]"),
+            ([nas, other], ["one"], "^$"),
+            ([nas, local], ["one"], "locally on n2"),
+            ([nas, {}], [], "^$"),
+        ]
+        for hosts, own_stores, expected in rows:
+            with self.subTest(expected):
+                choice = {"value": "shared", "is_answered": True, "own_stores": own_stores}
+                self.assertRegex(points_of(disks=disks_of(*hosts), vm_disks=choice), expected)
 
 
 class LostSettings(unittest.TestCase):

@@ -53,8 +53,9 @@ function writeInventory(): void {
 		hostmonitor_bmc_password: bmcPassword,
 		hostmonitor_bmc_defaults: { options: { cipher: 3 } },
 		hostmonitor_kdump: true,
+		hostmonitor_events: ['/bin/true'],
 		// These tests fail one host several times within an hour.
-		hostmonitor_config: { storm: { per_hour: 50 } },
+		hostmonitor_config: { storm: { per_hour: 50 }, vm_disks: 'shared' },
 	};
 	const at = (number: number) => ({ ansible_host: `10.77.0.${number + 1}` });
 	const h4 = at(4);

@@ -365,7 +365,7 @@ def read_options(service, files, place):
             value = parse_value(values, section, key, default)
             yield {"key": key, "value": value, "default": default, "file": file}
         except (KeyError, ValueError):
-            yield {"error": f"{file}: the value of {key} is not understood"}
+            yield {"error": f"{file}: the value of {key} is not understood", "option": key}
 
 
 def is_same_file(one, other):

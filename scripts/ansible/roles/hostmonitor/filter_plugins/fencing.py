@@ -28,6 +28,8 @@ PACKAGE_OF_AGENT = {
 LAST_WITH_ONE_PACKAGE = {"Debian": 12, "Ubuntu": 23}
 
 FENCING_FINDING = re.compile(r" \[(bmc-unreadable|bmc-foreign|ceph-unreadable)\]$")
+# The finding about a host without an entry has the same code as one about a BMC that fails.
+NO_ENTRY = "no fence agent is configured for this host"
 
 
 def mapping(value, name):
@@ -119,6 +121,11 @@ def without_fencing_findings(lines):
     return [line for line in lines if not is_fencing_finding(line)]
 
 
+def without_missing_bmcs(findings, are_expected):
+    """Leaves out the findings, as lines or as objects, about hosts that fencing.yaml does not list."""
+    return [each for each in findings if not (are_expected and NO_ENTRY in str(each))]
+
+
 def host_of(line):
     """The line of a BMC's finding begins with its host, after the level or the program's name."""
     return re.sub(r"^\s*(\w+: )*", "", line).split()[0].lower()
@@ -149,5 +156,6 @@ class FilterModule:
             "hostmonitor_used_agents": used_agents,
             "hostmonitor_agent_packages": agent_packages,
             "hostmonitor_without_fencing_findings": without_fencing_findings,
+            "hostmonitor_without_missing_bmcs": without_missing_bmcs,
             "hostmonitor_new_faults": new_faults,
         }

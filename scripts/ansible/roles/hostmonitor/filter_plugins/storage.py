@@ -110,38 +110,56 @@ def nova_store_names(stores: list[Facts]) -> dict[str, str]:
     return names
 
 
+def place_of(name: str) -> str:
+    """Returns the name of a mount without its servers and its user, as `/vms` for `m1,m2:/vms`."""
+    return re.sub(r"^(.*:|[^@]*@)", "", name)
+
+
 def nova_disks(found: Facts, in_play: list[str], declared: dict[str, str], earlier: Facts) -> Facts:
-    """Returns `vm_disks`, which is empty if it is unknown, and the stores and hosts that have decided it.
+    """Returns whether the hosts prove one store for Nova's disks, and else what speaks against that.
 
     `declared` is what the inventory says of each compute host. It can only show that disks are local. `earlier` is
-    the installed configuration, which stands in for the hosts that are not in the play.
+    what an earlier run has noted, which stands in for the hosts that are not in the play.
     """
     stores = [store for store in found["stores"] if store["service"] == "nova-compute"]
     names = nova_store_names(stores)
-    seen = {host: found["disks"].get(host, "files") for host in in_play}
+    seen = {host: found["disks"].get(host) for host in in_play}
     local = [host for host in in_play if seen[host] == "local" or (seen[host], declared[host]) == ("files", "local")]
     # The checklist needs the version of NFS. An export is one store even if its hosts differ in that.
     versions: dict[str, set[int]] = {name: set() for name in names.values()}
     for store in stores:
         for host in set(store["hosts"]) & set(names):
             versions[names[host]].update(filter(None, map(locking_nfs_version, store.get("mounts", []))))
-    is_local, unconfirmed = bool(local), [host for host in in_play if host not in names]
+    unconfirmed = [host for host in in_play if host not in names]
     if left_out := sorted(set(declared) - set(in_play)):
         # Compat 0.9.0: that release named a Ceph cluster by the path of its file.
-        kept = [
-            text for text in earlier.get("nova", {}).get("disk_stores", []) if not re.match("the pool .* of /", text)
-        ]
+        kept = [text for text in earlier.get("disk_stores", []) if not re.match("the pool .* of /", text)]
         for name, version in re.findall(r"^(.+?)(?: \(NFS (\d)\))?$", "\n".join(kept), re.MULTILINE):
             versions.setdefault(name, set()).update(map(int, version))
-        by_inventory = "local" if any(declared[host] == "local" for host in left_out) else ""
-        is_local |= earlier.get("vm_disks", by_inventory) in ("local", "ask")
-        if not (kept and earlier["nova"].get("shared_disks_verified")):
+        local += [host for host in earlier.get("local_disks", []) if host in left_out]
+        if not (kept and earlier.get("is_shared")):
             unconfirmed += left_out
+    # Any monitor of CephFS, and any peer of GlusterFS, leads to the same files. Only NFS has one server.
+    on_nfs = {store["path"] for store in stores if store.get("mounts")}
+    places = {
+        name if own or name in on_nfs or name.startswith("the pool ") else place_of(name)
+        for name, own in versions.items()
+    }
+    texts = [f"{name} (NFS {min(own)})" if own else name for name, own in sorted(versions.items())]
+    if local:
+        doubt = f"nova-compute keeps the disks of VMs locally on {', '.join(sorted(local))}"
+    elif len(texts) > 1:
+        doubt = f"the compute hosts have different names for the store of their disks ({'; '.join(texts)})"
+    elif unconfirmed:
+        doubt = f"the files of nova-compute do not prove shared disks on {', '.join(sorted(unconfirmed))}"
+    else:
+        doubt = ""
     return {
-        "vm_disks": "local" if is_local else "shared" if len(versions) == 1 and not unconfirmed else "",
-        "stores": [f"{name} (NFS {min(own)})" if own else name for name, own in sorted(versions.items())],
-        "local_hosts": [host for host in in_play if seen[host] == "local"],
-        "unconfirmed": unconfirmed,
+        "is_shared": len(texts) == 1 and not doubt,
+        "doubt": doubt,
+        "stores": texts,
+        "has_several_stores": len(places) > 1,
+        "local_hosts": sorted(local),
     }
 
 

@@ -110,8 +110,9 @@ argument_specs:
         default:
           cloud: monitor
       hostmonitor_mode:
-        description: With C(act), hostmonitor has failed hosts evacuated as soon as the playbook has finished. With C(observe),
-          it powers no host off, and notifies neither Masakari nor Nova.
+        description: With C(act), hostmonitor has failed hosts evacuated as soon as the playbook has finished, so the playbook
+          stops if that is not safe yet. With C(observe), hostmonitor powers no host off, and notifies neither Masakari
+          nor Nova. C(observe) also overrides a C(mode) in C(hostmonitor_config).
         type: str
         default: act
         choices:
@@ -120,7 +121,8 @@ argument_specs:
       hostmonitor_recommended:
         description: "Selects the recommended configuration for the VMs' storage: C(ceph), C(block) or C(nfs). It enables
           fencing, so the BMCs need a login, and C(ceph) also needs the C(key) in C(hostmonitor_block). All other
-          variables take precedence. The playbook stops if the hosts' files prove that the choice does not fit."
+          variables take precedence. In the mode C(act), the playbook stops if the hosts' files prove that the choice
+          does not fit."
         type: str
         choices:
           - ""
@@ -128,7 +130,9 @@ argument_specs:
           - block
           - nfs
       hostmonitor_fencing:
-        description: "The fencing mode: C(none), C(verify) or C(power-off)."
+        description: The fencing mode. C(verify) only reads a failed host's BMC, and C(power-off) also cuts its power. C(none)
+          accepts that two copies of a VM can write to one disk. If it is empty, that is C(verify), or C(power-off) with
+          C(hostmonitor_recommended).
         type: raw
       hostmonitor_kdump:
         description: Sets C(fencing.kdump). If C(true), hostmonitor shortens the grace period of a host whose crash kernel

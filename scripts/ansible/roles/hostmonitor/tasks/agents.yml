@@ -1,7 +1,10 @@
 # Builds each host's installer on the first controller, and runs the installers batch by batch.
 - name: Render each host's configuration
   ansible.builtin.set_fact:
-    _hostmonitor_own_settings: "{{ _hostmonitor_settings | to_nice_yaml }}"
+    # nova-facts.yml reads the comment.
+    _hostmonitor_own_settings: |
+      {{ _hostmonitor_settings | to_nice_yaml }}
+      # found on the hosts: {{ _hostmonitor_nova_facts.notes | to_json(sort_keys=true) }}
 
 # A single task generates all scripts, because in a delegated task `ansible_host` may still be the
 # delegating host's. The braces make sh read the whole script first. Ansible reads no output before

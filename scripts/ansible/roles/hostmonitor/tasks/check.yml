@@ -100,15 +100,28 @@
   run_once: true
 
 # `off` is refused even as text, which it is in an INI inventory and after -e.
-- name: Check the value of hostmonitor_fencing
+- name: Check the fencing mode
   ansible.builtin.assert:
-    that: hostmonitor_fencing in ['none', 'verify', 'power-off']
+    that: item.value in ['none', 'verify', 'power-off']
     fail_msg: >-
-      hostmonitor_fencing: {{ hostmonitor_fencing | to_json }} is not a fencing mode.
-      {{ 'Ansible turns an unquoted off into false.' if hostmonitor_fencing is false else '' }}
+      {{ item.key }}: {{ item.value | to_json }} is not a fencing mode.
+      {{ 'Ansible turns an unquoted off into false.' if item.value is false else '' }}
       Write power-off to have failed hosts powered off, verify to only read their BMCs, or none to disable fencing.
     quiet: true
-  run_once: true
+  loop:
+    - { key: hostmonitor_fencing, value: "{{ 'verify' if hostmonitor_fencing == '' else hostmonitor_fencing }}" }
+    - { key: fencing.mode in hostmonitor_config, value: "{{ hostmonitor_config.fencing.mode | default('verify') }}" }
+  when: hostmonitor_state == 'present' and _hostmonitor_role == 'controller'
+
+# Anything else would replace the playbook's section, and with it the fencing mode.
+- name: Check that the section fencing is a mapping
+  ansible.builtin.assert:
+    that: hostmonitor_config.fencing | default({}) is mapping
+    fail_msg: >-
+      hostmonitor_config: fencing must be a mapping. Remove it, and set hostmonitor_fencing: power-off to have failed hosts
+      powered off, verify to only read their BMCs, or none to disable fencing.
+    quiet: true
+  when: hostmonitor_state == 'present' and _hostmonitor_role == 'controller'
 
 - name: Note each host's networks
   ansible.builtin.set_fact:

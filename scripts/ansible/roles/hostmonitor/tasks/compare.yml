@@ -14,7 +14,7 @@
       {% if _hostmonitor_ca_text is defined %}
       has_checksum {{ _hostmonitor_installed_ca }} {{ (_hostmonitor_ca_text ~ _hostmonitor_newline) | hash('sha256') }}
       {% endif %}
-      {% if _hostmonitor_bmc_hosts | length > 0 or _hostmonitor_has_block | bool %}
+      {% if _hostmonitor_fencing_text | length > 0 %}
       has_checksum {{ _hostmonitor_installed_fencing }} {{ _hostmonitor_fencing_text | hash('sha256') }}
       {% endif %}
       {% if hostmonitor_matrix | length > 0 %}

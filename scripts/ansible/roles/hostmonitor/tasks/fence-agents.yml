@@ -38,6 +38,7 @@
   vars:
     _hostmonitor_faults: >-
       {{ _hostmonitor_bmc_reading.stderr_lines | default([])
+      | hostmonitor_without_missing_bmcs(_hostmonitor_settings.mode == 'observe' or _hostmonitor_lists_no_bmc | bool)
       | hostmonitor_new_faults(_hostmonitor_validation.stdout_lines | default([]) + _hostmonitor_validation.stderr_lines | default([]),
       _hostmonitor_retired + _hostmonitor_old_names.values() | list) }}
   when: _hostmonitor_bmc_reading is not skipped

@@ -50,17 +50,6 @@
   when: _hostmonitor_bmc_candidates | length > 0
   run_once: true
 
-- name: Check that each BMC's address was found
-  ansible.builtin.assert:
-    that: _hostmonitor_without_address | length == 0 or _hostmonitor_chooses_hosts | bool or _hostmonitor_has_block | bool
-    fail_msg: >-
-      hostmonitor_bmc: no address of a BMC was found
-      {% for error, hosts in _hostmonitor_without_address | groupby('value.error') -%}
-      for {{ hosts | map(attribute='key') | join(', ') }}: {{ error }}{{ '.' if loop.last else '; and ' }}{% endfor %}
-      Nothing was changed. Repair that, or set the variable for each of these hosts: { options: { ip: ADDRESS } }
-    quiet: true
-  run_once: true
-
 - name: Choose the hosts that get an entry in fencing.yaml
   ansible.builtin.set_fact:
     _hostmonitor_bmc_hosts: "{{ _hostmonitor_bmc_candidates | difference(_hostmonitor_without_address | map(attribute='key') | list) }}"

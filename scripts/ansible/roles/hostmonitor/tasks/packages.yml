@@ -24,7 +24,7 @@
 
 - name: Install fencing.yaml
   ansible.builtin.import_tasks: write-fencing-file.yml
-  when: _hostmonitor_role == 'controller' and (_hostmonitor_bmc_hosts | length > 0 or _hostmonitor_has_block | bool)
+  when: _hostmonitor_role == 'controller' and _hostmonitor_fencing_text | length > 0
 
 # An existing directory may be node_exporter's own, and keeps its owner.
 - name: Create the directory for metrics

@@ -9,6 +9,8 @@
       ansible.builtin.import_tasks: summary.yml
     - name: Prepare fencing.yaml
       ansible.builtin.import_tasks: fencing-file.yml
+    - name: Check that it is safe to act
+      ansible.builtin.import_tasks: open-points.yml
     - name: Run the preflight checks
       ansible.builtin.import_tasks: preflight.yml
     - name: Check the running cloud
@@ -68,7 +70,7 @@
       ansible.builtin.file:
         path: /etc/hostmonitor/fencing.yaml
         state: absent
-      when: _hostmonitor_role == 'controller' and not _hostmonitor_has_fencing | bool and _hostmonitor_installed_bmcs.stdout | length > 0
+      when: _hostmonitor_role == 'controller' and not _hostmonitor_has_fencing | bool and _hostmonitor_own_bmc_notes.stdout | length > 0
     - name: Validate the installation, and resume recoveries
       ansible.builtin.import_tasks: resume.yml
   rescue:

@@ -19,7 +19,8 @@
     - _hostmonitor_final_validation.rc != 0
     - >-
       _hostmonitor_final_validation.rc != 69
-      or _hostmonitor_final_validation.stderr_lines | reject('search', 'ceph-caps-missing') | list | length > 0
+      or _hostmonitor_final_validation.stderr_lines | reject('search', 'ceph-caps-missing')
+      | hostmonitor_without_missing_bmcs(_hostmonitor_expects_missing_bmcs | bool) | length > 0
   changed_when: false
 
 # The pause may also be that of an aborted run. It is no error if there is none.

@@ -19,5 +19,6 @@
     quiet: true
   vars:
     _hostmonitor_dead: "{{ _hostmonitor_status.stdout | hostmonitor_unreported_hosts }}"
-  when: _hostmonitor_before.rc == 0 and hostmonitor_look_first | bool
+  # In the mode observe that host is not recovered anyway, and the run may be meant to prevent just that.
+  when: _hostmonitor_before.rc == 0 and hostmonitor_look_first | bool and _hostmonitor_acts | bool
   run_once: true

@@ -12,11 +12,12 @@
       (_hostmonitor_waited.stdout | from_json).protection | dict2items
       | selectattr('key', 'in', _hostmonitor_in_play) | selectattr('value')
       | rejectattr('value.reason', 'in', _hostmonitor_wanted_holds)
+      | hostmonitor_without_missing_bmcs(_hostmonitor_expects_missing_bmcs | bool)
       | rejectattr('key', 'in', _hostmonitor_out_of_service) | list | length == 0
     - >-
       (_hostmonitor_waited.stdout | from_json).findings | default([])
       | selectattr('host', 'in', _hostmonitor_in_play | difference(_hostmonitor_out_of_service) + [none])
-      | hostmonitor_without_empty_ceph
+      | hostmonitor_without_empty_ceph | hostmonitor_without_missing_bmcs(_hostmonitor_expects_missing_bmcs | bool)
       | rejectattr('code', 'in', _hostmonitor_leftover_codes + _hostmonitor_wanted_codes) | list | length == 0
   vars:
     _hostmonitor_in_play: "{{ ansible_play_hosts_all | map('extract', hostvars, '_hostmonitor_host') | map('lower') | list }}"
