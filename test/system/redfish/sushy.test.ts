@@ -9,7 +9,6 @@ import { openBmcOwners } from '#checks/fencing/bmc-owner.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { loadFencing } from '#core/io/config/load-config.ts';
 import { openFence } from '#core/io/fence/fence-agents.ts';
-import { unknownMachine } from '#core/model/identity.ts';
 import { inDirectory } from '#test/fixtures/samples/config.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { agentModulePath, fencingToolsDir } from '#test/support/fence/bmc.ts';
@@ -79,12 +78,12 @@ test('two swapped systems are named', async () => {
 	assert.deepEqual(await readOwners(), { n1: 'n2', n2: 'n1' });
 });
 
-test('the BMC of a host with a new mainboard is foreign', async () => {
+test('a BMC with another UUID and no serial number is not verified', async () => {
 	writeFencing({
 		n1: { identity: identityOf(3), options: systemOf(n1) },
 		n2: { identity: n2, options: systemOf(n2) },
 	});
-	assert.deepEqual(await readOwners(), { n1: unknownMachine, n2: 'n2' });
+	assert.deepEqual(await readOwners(), { n1: null, n2: 'n2' });
 });
 
 test("each host's identity selects its system, and only that one is powered off", async () => {
