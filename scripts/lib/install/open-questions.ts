@@ -10,21 +10,24 @@ import { ConfigError } from '#core/base/errors.ts';
 import { loadFencing } from '#core/io/config/load-config.ts';
 import type { Config } from '#core/schema/files/config.ts';
 
-export const disksChoice =
-	'write vm_disks: shared if all hosts keep them in one Ceph pool or NFS export, vm_disks: ask to decide for each failed host, or vm_disks: local to accept losing them. See docs/storage.md';
+/** `ask` needs Keystone, without which no VM can be listed. */
+export const disksChoice = ({ masakari }: Config): string =>
+	`write vm_disks: shared if all hosts keep them in one Ceph pool or NFS export, ${masakari.auth === 'keystone' ? 'vm_disks: ask to decide for each failed host, ' : ''}or vm_disks: local to accept losing them. See docs/storage.md`;
 
-const disksQuestion = `vm_disks is not set, so a failed host waits for you unless Nova shows that all its disks are volumes. An evacuation erases other disks if they are local: ${disksChoice}`;
+const disksQuestion = (config: Config) =>
+	`vm_disks is not set, so a failed host waits for you unless Nova shows that all its disks are volumes. An evacuation erases other disks if they are local: ${disksChoice(config)}`;
 
 const fencingQuestion = (file: string) =>
-	`${file} is missing or has no hosts, so every failed host waits until you confirm that it is off. List the BMCs: see docs/fencing.md. To confirm each host yourself, write fencing: { mode: verify }. Only if you accept that two copies of a VM can write to one disk, write fencing: { mode: none }`;
+	`${file} is missing or has no hosts, so every failed host waits until you confirm that it is off. List the BMCs: see docs/fencing.md. Only if you accept that two copies of a VM can write to one disk, write fencing: { mode: none }`;
 
 /** Returns a text for each of the two questions that the files leave open, with its choices. */
-export function openQuestions({ declared, fencingFile, vmDisks }: Config): string[] {
+export function openQuestions(config: Config): string[] {
+	const { declared, fencingFile, vmDisks } = config;
 	const isFencingOpen =
 		declared.fencing.mode === undefined && fencingFile && loadFencing(fencingFile).size === 0;
 	return [
 		...(isFencingOpen ? [fencingQuestion(fencingFile)] : []),
-		...(vmDisks === undefined ? [disksQuestion] : []),
+		...(vmDisks === undefined ? [disksQuestion(config)] : []),
 	];
 }
 

@@ -8,6 +8,7 @@ import { type Finding, levels } from '#checks/model/finding.ts';
 import { gates } from '#core/decide/gates/gates.ts';
 import { fixes } from '#core/messages/text.ts';
 import type { Hold } from '#core/model/hold.ts';
+import { timers } from '#core/model/timers.ts';
 import { planAfter } from '../simulator/idle-cycles.ts';
 import type { Failure } from './failures.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
@@ -206,6 +207,15 @@ const isAdvised = (
 		),
 	);
 
+/** `recover --is-off` refuses a host that Consul still has up, so the operator waits for that. */
+async function cutPower(hosts: readonly string[], run: ActiveRun): Promise<void> {
+	const { testbed } = run;
+	const running = hosts.filter((host) => testbed.cloud.machine(host).state === 'running');
+	for (const host of hosts) testbed.cloud.machine(host).enter('off');
+	const detectedAt = testbed.elapsedSeconds + (running.length > 0 ? timers.powerOffDetection : 0);
+	await simulateUntil(run, () => testbed.elapsedSeconds >= detectedAt);
+}
+
 async function runOperatorAction(
 	kind: OperatorAction['kind'],
 	hosts: readonly string[],
@@ -218,7 +228,7 @@ async function runOperatorAction(
 	let refusal: string | null = null;
 	await simulateUntil(run, () => testbed.elapsedSeconds >= at);
 	const disabled = kind in commandTexts ? testbed.disableFailedHosts(hosts) : [];
-	if (kind === 'recoverOff') for (const host of hosts) testbed.cloud.machine(host).enter('off');
+	if (kind === 'recoverOff') await cutPower(hosts, run);
 	if (kind === 'switchOff') testbed.switchOff(hosts);
 	else if (kind !== 'repair') {
 		const options = [...(kind === 'recoverOff' ? ['--is-off'] : []), '--reason', 'a rehearsal'];

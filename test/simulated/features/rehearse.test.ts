@@ -243,12 +243,25 @@ describe('rehearse', () => {
 		);
 	});
 
-	test('with fencing.mode: verify the operator switches a crashed host off', async () => {
-		const last = (
-			await failureReport({ settings: { fencing: { mode: 'verify' } } }, 'crash')
-		).attempts.at(-1);
-		assert.deepEqual([last?.kind, last?.reported.length], ['switchOff', 1]);
-	});
+	for (const [what, file, failure, kind] of [
+		['a BMC confirms that a crashed host is off', '/dev/null', 'crash', 'switchOff'],
+		['the operator confirms that a crashed host is off', 'missing.yaml', 'crash', 'recoverOff'],
+		[
+			'the operator confirms that a running host is off',
+			'missing.yaml',
+			'only its storage',
+			'recoverOff',
+		],
+	]) {
+		test(`with fencing.mode: verify and the fencing file ${file}, ${what}`, async () => {
+			const settings = { fencing: { mode: 'verify', file } };
+			const { attempts } = await failureReport({ settings }, failure ?? '');
+			assert.deepEqual(
+				attempts.map((one) => [one.kind, one.reported.length]).filter(([one]) => one !== 'repair'),
+				[[kind, 1]],
+			);
+		});
+	}
 
 	test('invented hosts are monitored regardless of hosts.include', async () => {
 		const config = writeCloudFiles({ settings: { hosts: { include: ['r1-*'] } } }).slice(0, 2);

@@ -50,8 +50,21 @@ export const isSerious = (harm: Harm): boolean =>
 	seriousOracles.some((oracle) => harm.startsWith(`${oracle}/`)) &&
 	!needlessOnFailedHost.includes(harm);
 
+/**
+ * These verbs are a failure and a further event. The defaults hold the host until that event has come,
+ * so there they are pairs, and show the open faults of those pairs.
+ */
+const verbsOfTwoEvents: readonly VerbName[] = [
+	'power-loss-before-a-start',
+	'power-loss-before-old-gossip',
+];
+
 /** A fault that recurs counts as several. */
-const isSingleFault = ({ steps }: Story): boolean => steps.length === 1 && !steps[0]?.repeats;
+const isSingleFault = ({ setup, steps: [step, ...others] }: Story): boolean =>
+	!!step &&
+	others.length === 0 &&
+	!step.repeats &&
+	!(setup.defaults && verbsOfTwoEvents.includes(step.do));
 
 /**
  * Whether a harm fails the gate, and so cannot be an open fault. One fault must do no harm at all.

@@ -181,6 +181,16 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 		],
 		cores: 0.5,
 	},
+	'openstack/main-job': {
+		proves:
+			'Real Masakari is notified by the matrix alone with the two waivers, and by default only with a proof',
+		tier: 'release',
+		setup: ['consul', 'build', 'openstack', 'fencing'],
+		command: onOpenStack('main-job.test.ts'),
+		covers: [...openstack, ...core('settings/', 'schema/files/config.ts', 'decide/gates/disks.ts')],
+		cores: 2,
+		exclusive: 'openstack',
+	},
 	'openstack/early-return': {
 		proves: 'A fenced host that boots during its evacuation by real Masakari is powered off again',
 		tier: 'weekly',

@@ -163,3 +163,10 @@ for (const [what, text, variables] of [
 		assert.doesNotMatch(yaml, /hunter2/);
 	});
 }
+
+test('fencing and disks are left to the operator, with the two lines that give the old behaviour', () => {
+	const { yaml, keys } = importText(consulSection);
+	assert.deepEqual([keys.fencing, keys.vm_disks], [undefined, undefined]);
+	const { fencing, vm_disks } = parse(yaml.replaceAll(/^# (fencing|vm_disks):/gm, '$1:'));
+	assert.deepEqual([fencing, vm_disks], [{ mode: 'none' }, 'shared']);
+});

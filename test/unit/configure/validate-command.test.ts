@@ -168,8 +168,8 @@ for (const [mode, isWarned] of [
 
 test('validate warns of each question that a file leaves open, and names its choices', async () => {
 	const [fencing, disks, ...others] = (await validateJson(undecided)).warnings;
-	assert.match(fencing, /List the BMCs.* mode: verify .* mode: none/);
-	assert.match(disks, /vm_disks: shared .* vm_disks: ask .* vm_disks: local/);
+	assert.match(fencing, /List the BMCs.* mode: none/);
+	assert.match(disks, /vm_disks: shared [^,]*, or vm_disks: local/);
 	assert.deepEqual(others, []);
 });
 

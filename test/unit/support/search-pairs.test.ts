@@ -33,11 +33,11 @@ const evacuation = [
 	moment('evacuation-finished n01', 370, ['dead', 'evacuated']),
 ];
 const crashThen = (second: Pair['second'], isElsewhere = false) =>
-	storiesOf({ cloud: 'defaults', first: 'crash', second, isElsewhere }, async () => evacuation);
+	storiesOf({ cloud: 'unfenced', first: 'crash', second, isElsewhere }, async () => evacuation);
 const anchorsOf = (stories: readonly Story[]) =>
 	new Set(stories.map(({ steps }) => steps[1]?.at.join(' +')));
 
-test('each verb is played alone with fencing, and with the defaults if they allow it', () => {
+test('each verb is played alone with fencing, and without it if that is possible', () => {
 	const verbsWhere = (isWanted: (story: Story) => boolean) => [
 		...new Set(singleFaults().flatMap((story) => (isWanted(story) ? story.steps[0]?.do : []))),
 	];

@@ -65,7 +65,8 @@ export function withAlarmsTiedToOutages(queue: EventQueue): EventQueue {
 
 /**
  * Whether the event already says what the trigger would say about the same hosts. An event about
- * running hosts does not say that one of them is unreachable.
+ * running hosts does not say that one of them is unreachable. Nor does one about another hold say
+ * that their disks need a decision, because Nova is asked about those only once that hold has ended.
  */
 function wasAlreadyAnnounced(
 	{ kind, level, code, group }: GroupEvent,
@@ -75,6 +76,7 @@ function wasAlreadyAnnounced(
 	// An event without a code replaces all those of its kind for which the queue had no space.
 	if (kind !== 'host-waits')
 		return level === trigger.level && (code === null || code === trigger.code);
+	if (trigger.code === 'held-by-disks' && code !== null && code !== trigger.code) return false;
 	const isAsSevere = level === 'critical' || level === trigger.level;
 	return isAsSevere && (group.unreachable || !trigger.isUnreachable);
 }
@@ -132,8 +134,10 @@ export function uncoveredTriggers(
 		);
 		if (uncovered.length === 0) return [];
 		const rest = uncovered.length < hosts.length ? trigger.group?.narrowTo?.(uncovered) : [trigger];
-		// A partly reachable host of a group has become unreachable. That event is not delayed.
-		const isNewlyUnreachable = trigger.isUnreachable && matchingEvents.length === 0;
+		// A partly reachable host of a group has become unreachable. That event is not delayed. Hosts
+		// reach the gate `disks` one by one, and are to share an event.
+		const isNewlyUnreachable =
+			trigger.isUnreachable && matchingEvents.length === 0 && trigger.code !== 'held-by-disks';
 		const mustWait =
 			trigger.kind !== 'recovery-failed' && related.some((one) => isOpenOutage(one.event));
 		if (isNewlyUnreachable || trigger.level === 'info' || !mustWait) return rest ?? [];

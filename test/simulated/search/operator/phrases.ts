@@ -73,12 +73,12 @@ const wait: Action = ({ world }) => world.sleep(300);
 const phrases: readonly (readonly [RegExp, Action])[] = [
 	// Conditions
 	[
-		/only if the network cannot be repaired[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
+		/only if the network cannot be repaired[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT"(?: --yes)?)/,
 		recoverIfStillCutOff,
 	],
 	[/if (it|n\d\d) is (up and )?fit to run VMs|if the hosts are fit to run VMs/, isFitOnceBooted],
 	[
-		/only (?:once|if) [^.]*?(?:is off|is powered off|has no power|without power|(?<!to be )powered off)[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT")/,
+		/only (?:once|if) [^.]*?(?:is off|is powered off|has no power|without power|(?<!to be )powered off)[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT"(?: --yes)?)/,
 		runForHostsThatAreOff,
 	],
 	[/only if you have seen that \S+ has no power|only if \S+ is (powered )?off/, onlyIf(isOff)],
@@ -86,7 +86,10 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/only if (all its VMs|this alert stays although they) work/, waitFor(60, vmsWork)],
 	[/only if no VM is left there/, onlyIf(({ nova }, host) => nova.vmsOn(host).length === 0)],
 	[/if any is left, run `hostmonitor (restart-vms n\d\d)/, runIfVmsAreLeft],
-	[/if that is intended, add --yes/, ({ run, command }) => run(`${command} --yes`)],
+	[
+		/if that is intended, add --yes|only if you accept losing the data on those disks, add --yes/,
+		({ run, command }) => run(`${command} --yes`),
+	],
 	[/if it comes back instead|once it is back/, waitFor(240, onlyIf(isRunning))],
 	[/only if no operator objects/, () => 'stop'],
 	[/if (its|the) VMs stay down/, ifVmsStayDown],
@@ -110,6 +113,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/repair (that|its) link[,.] or power it off/, repairsOrPowersOff(...linkFaults)],
 	[/power off ((?:n\d\d, )+)or evacuated VMs/, powerOff],
 	[/make sure that \S+ is off|power (?:it|n\d\d) off|cut its power/, powerOff],
+	[/repair n\d\d, to keep the data/, (task) => repairHosts(task).then(() => {})],
 	[/try to start \S+|try a power-on by BMC|start it first/, tryToStart],
 	[
 		/make sure that each evacuated host is off before you repair its links/,
@@ -128,7 +132,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/check the rack's power/, repairsOnHosts(...powerFaults)],
 	[/check (the )?power and (the )?switches/, repairsOnHosts(...powerFaults, ...linkFaults)],
 	[
-		/repair its (links and its )?BMC\. Or cut the host's power/,
+		/repair its (?:(links)(?: and its BMC)?|BMC)\. Or cut the host's power/,
 		(task, links) => repairsOrPowersOff(...(links ? linkFaults : []), ...bmcFaults)(task),
 	],
 	[
@@ -138,6 +142,8 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/its Consul agents?|start consul@\S+/, repairsOnHosts(...agentFaults)],
 	// No story has such a cause, and each host's own event has led to its repair.
 	[/look for a common cause in their logs/, () => {}],
+	// This operator prefers to confirm each host.
+	[/list the BMCs in fencing\.yaml/, () => {}],
 	[/check the BMC/, repairs(...bmcFaults)],
 	[/check its VMs' disks for damage|check that its VMs work/, () => {}],
 

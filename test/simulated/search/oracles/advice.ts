@@ -37,10 +37,14 @@ const unprotectedHosts = (world: World) =>
 const isAcknowledged = ({ history }: World, { hosts, at }: SentEvent) =>
 	hosts.length > 0 && hosts.every((host) => history('acknowledged', host).beganAt > at);
 
+/** The operator of a cloud without BMCs does not list any, so that alarm rightly stays. */
+const isAboutUnlistedBmcs = ({ setup }: World, { code }: { readonly code: string | null }) =>
+	setup.defaults === 'without-bmcs' && code === 'bmc-unreadable';
+
 const standingAlarms = (world: World) =>
-	world.events.filter(
-		(event) => event.level !== 'info' && world.isStanding(event) && !isAcknowledged(world, event),
-	);
+	world.events
+		.filter((event) => event.level !== 'info' && world.isStanding(event))
+		.filter((event) => !isAcknowledged(world, event) && !isAboutUnlistedBmcs(world, event));
 
 export const isAllWell = (world: World): boolean =>
 	!world.machines.some(({ state }) => state === 'booting') &&

@@ -6,12 +6,19 @@ import type { Setup, Story } from '../story.ts';
 import { type VerbName, verbNames } from '../vocabulary.ts';
 import { inOrder, type Outcome, type Workers } from '../workers.ts';
 import { allPairs, lotOf, type Pair, storiesOf } from './pairs.ts';
-import { type CloudName, singleFaults, singleFaultsWith } from './singles.ts';
+import {
+	type CloudName,
+	singleFaults,
+	singleFaultsWith,
+	singleFaultsWithDefaults,
+} from './singles.ts';
 
 export interface Selection {
 	readonly hasSingles: boolean;
 	/** Plays the single faults with the recommended configuration for this storage instead. */
 	readonly storage?: Setup['storage'];
+	/** Plays the single faults with the default settings instead. */
+	readonly hasDefaults: boolean;
 	/** A story that is played attended is not played unattended too. */
 	readonly isOnlyAttended: boolean;
 	/** Infinity for all pairs with all their timings. A sample has one timing of each pair. */
@@ -35,6 +42,7 @@ const withAutoEvacuation = ({ setup, ...story }: Story): Story => ({
 function select({
 	hasSingles,
 	storage,
+	hasDefaults,
 	verb,
 	first,
 	cloud,
@@ -43,7 +51,8 @@ function select({
 }: Selection) {
 	const isInPart = (_: unknown, i: number) => i % count === number - 1;
 	const hasVerb = (...verbs: VerbName[]) => verb === undefined || verbs.includes(verb);
-	const allSingles = storage ? singleFaultsWith(storage) : singleFaults();
+	const withSettings = () => (storage ? singleFaultsWith(storage) : singleFaults());
+	const allSingles = hasDefaults ? singleFaultsWithDefaults() : withSettings();
 	const singles = (hasSingles ? allSingles : []).filter(
 		({ setup }) => !hasAutoEvacuation || setup.fencing !== 'none',
 	);
@@ -56,7 +65,7 @@ function select({
 			.filter(
 				(pair) => pair.first === (first ?? pair.first) && pair.cloud === (cloud ?? pair.cloud),
 			)
-			.filter((pair) => !hasAutoEvacuation || pair.cloud !== 'defaults')
+			.filter((pair) => !hasAutoEvacuation || pair.cloud !== 'unfenced')
 			.filter(isInPart),
 	};
 }

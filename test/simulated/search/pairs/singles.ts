@@ -1,10 +1,10 @@
-/** The single faults: each verb in each of its forms, in clouds with three configurations. */
+/** The single faults: each verb in each of its forms, in clouds with several configurations. */
 
 import { randomFor } from '#cli/simulator/random.ts';
 import { controllersOf, hostsOf, rackSize, type Setup, type Step, type Story } from '../story.ts';
 import { featuresFor, isPossibleIn, type VerbName, verbNames, vocabulary } from '../vocabulary.ts';
 
-export const clouds = ['defaults', 'fencing', 'recommended'] as const;
+export const clouds = ['unfenced', 'fencing', 'recommended'] as const;
 export type CloudName = (typeof clouds)[number];
 
 /** What `docs/recommended.md` has for Ceph. */
@@ -40,12 +40,12 @@ export const isHostFailure = (verb: VerbName): boolean =>
 	vocabulary[verb].opens === true || verb === 'clean-reboot' || verb === 'shut-down';
 
 export const verbsIn = (cloud: CloudName): VerbName[] =>
-	verbNames.filter((verb) => cloud !== 'defaults' || !vocabulary[verb].requires);
+	verbNames.filter((verb) => cloud !== 'unfenced' || !vocabulary[verb].requires);
 
 export const setupFor = (cloud: CloudName, verbs: readonly VerbName[]): Setup => ({
 	hosts: hostCount,
 	controllers: 3,
-	fencing: cloud !== 'defaults' ? 'power-off' : 'none',
+	fencing: cloud !== 'unfenced' ? 'power-off' : 'none',
 	features: [...new Set([...featuresFor(verbs), ...(cloud === 'recommended' ? recommended : [])])],
 });
 
@@ -80,7 +80,7 @@ export function formsOf(verb: VerbName): Form[] {
 
 /** Returns the first machines of the cloud, or others: hosts of the next rack, and the last controllers. */
 export function machinesOf({ do: verb, size }: Form, isElsewhere = false): string[] {
-	const setup = setupFor('defaults', []);
+	const setup = setupFor('unfenced', []);
 	if (vocabulary[verb].on === 'host')
 		return hostsOf(setup)
 			.slice(isElsewhere ? rackSize : 0)
@@ -134,3 +134,28 @@ export const singleFaultsWith = (storage: NonNullable<Setup['storage']>): Story[
 			return { ...story, setup: { ...story.setup, features, storage } };
 		})
 		.filter(({ setup, steps }) => steps.every((step) => isPossibleIn(setup, step.do)));
+
+/** The clouds whose file says nothing of fencing or disks. Their storage has no locks, as an array has none. */
+const cloudsWithDefaults = [
+	{ defaults: 'without-bmcs', features: [] },
+	{ defaults: 'with-bmcs', features: [] },
+	{ defaults: 'with-bmcs', features: ['local-disks'] },
+] as const;
+
+/** Returns the single faults in those clouds. A verb that needs a further setting is left out. */
+export const singleFaultsWithDefaults = (): Story[] =>
+	verbNames
+		.filter((verb) => (vocabulary[verb].requires ?? []).every((need) => need === 'fencing'))
+		.flatMap(formsOf)
+		.flatMap((form) => {
+			const { setup, ...story } = storyOf('fencing', alone(form));
+			return cloudsWithDefaults.map(({ defaults, features }) => ({
+				...story,
+				setup: {
+					...setup,
+					fencing: 'verify',
+					defaults,
+					features: [...setup.features, ...features],
+				},
+			}));
+		});

@@ -244,8 +244,11 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 			: isLate
 				? levels.critical
 				: levels.warning;
+	// The pause after a reading of "on" can outlast that reading, although the BMC has answered.
 	const needsPowerOffConfirmation =
-		holds.length === 0 && isDownWithBmcUnanswered(facts, incident, world.now);
+		holds.length === 0 &&
+		incident.fencing?.error !== reasons.bmcOn &&
+		isDownWithBmcUnanswered(facts, incident, world.now);
 	const details = {
 		...((holds.length > 0 || !isUpNowhere(facts.vector)) && remedyFactsOf(facts, world)),
 		name,
