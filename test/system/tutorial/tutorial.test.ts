@@ -148,6 +148,10 @@ step(
 			checklistIn(output),
 			/ok disks .* bmcs 3 of 3 proven to be their host's.*To fix: retries\W*PLAY/,
 		);
+		assert.match(
+			output,
+			/stops a run in the mode act\. Masakari's own host monitor runs on control-1/,
+		);
 		masakariFiles = output.match(/^# \S+masakari\.conf\n\[DEFAULT]\n(\w+ = .*\n)+/gm) ?? [];
 		await eventually(() => logged('mail').filter((mail) => /\btest\b/i.test(mail)).length >= 3, {
 			what: 'three test mails',
@@ -160,7 +164,7 @@ step('step 5 powers compute-3 off and on, and does not notify Masakari', async (
 	assert.deepEqual(logged('notification'), []);
 });
 
-step('step 6 protects all hosts, with every recommended line but kdump', async () => {
+step('step 6 protects all hosts, with every recommended line', async () => {
 	assert.equal(masakariFiles[1], takeBlock(6));
 	for (const file of masakariFiles) save(file);
 	const variables = readFileSync(join(home, 'kolla/globals.d/hostmonitor.yml'), 'utf8');
@@ -169,7 +173,7 @@ step('step 6 protects all hosts, with every recommended line but kdump', async (
 	assert.match(output, /3 of 3 hosts are protected/);
 	assert.deepEqual(output.match(/^.*(?:"WARNING: |\[DEFAULT]).*$/gm) ?? [], []);
 	assert.doesNotMatch(checklistIn(output), /" open /);
-	assert.match(checklistIn(output), /ok retries .*recommended\.md: fencing\.kdump: true"/);
+	assert.match(checklistIn(output), /ok retries .* ok downtime /);
 });
 
 step('step 7 moves the VM off the host that has lost its power, and sends a mail', async () => {
