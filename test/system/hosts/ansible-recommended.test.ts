@@ -69,16 +69,23 @@ const secondProofs = {
 	nfs: {},
 };
 
-for (const storage of storages) {
-	test(`the variable for ${storage} gives the manual's settings`, slow, async () => {
-		const { yaml, masakari } = readRecommended(storage);
+/** The lines that the manual leaves to the operator. No host is read here, so nothing proves shared disks. */
+const leftToOperator = { hostmonitor_kdump: true, hostmonitor_config: { vm_disks: 'shared' } };
+const configurations = [
+	...storages.map((storage) => [storage, 'yaml', {}] as const),
+	['ceph', 'fullYaml', leftToOperator] as const,
+	['nfs', 'fullYaml', leftToOperator] as const,
+];
+
+for (const [storage, lines, ownVariables] of configurations) {
+	const withWhat = lines === 'yaml' ? 'alone' : 'with kdump and shared disks';
+	test(`the variable for ${storage} ${withWhat} gives the manual's settings`, slow, async () => {
+		const { [lines]: yaml, masakari } = readRecommended(storage);
 		const { config, readFencing, masakariConf } = await render({
 			...login,
 			...secondProofs[storage],
+			...ownVariables,
 			hostmonitor_recommended: storage,
-			hostmonitor_kdump: true,
-			// No host is read here, so nothing else shows where the disks are.
-			...(storage !== 'block' && { hostmonitor_config: { vm_disks: 'shared' } }),
 		});
 		for (const [key, value] of masakari)
 			assert.ok(masakariConf.includes(`\n${key} = ${value}\n`), key);
