@@ -27,14 +27,14 @@ export function withheldText({ action, after_seconds }: WithheldRecovery): strin
 
 /** The outlook for a failed host in `mode: observe`. `cause` is that of any other hold. */
 function observedOutlook(
-	{ withheld, powersOff, actingPeers }: Situation,
+	{ withheld, powersOff, onlyVerifies, actingPeers }: Situation,
 	cause: string | null,
 ): string {
 	if (actingPeers)
 		return `This controller only observes. Still acting: ${nameListText(actingPeers)}.`;
 	if (withheld) return `Only observing: it ${withheldText(withheld)}.`;
 	if (cause) return `Mode act would not evacuate either: ${cause}.`;
-	return `Only observing: it would be ${powersOff ? 'powered off and ' : ''}reported after its grace period.`;
+	return `Only observing: it would be ${powersOff ? 'powered off and ' : ''}reported after its grace period${onlyVerifies ? ', if proven off' : ''}.`;
 }
 
 function heldSummary(host: HeldHost, holds: readonly Hold[]): string {

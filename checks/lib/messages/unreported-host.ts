@@ -1,7 +1,7 @@
 /** The message about a host whose recovery has begun, and of which Masakari has no notification yet. */
 
 import { reasons } from '#core/messages/reasons.ts';
-import { capitalize, countText, fixes } from '#core/messages/text.ts';
+import { capitalize, countText } from '#core/messages/text.ts';
 import type { Situation } from '../model/finding.ts';
 import type { HostFindingFacts, IncidentProgress } from '../model/finding-facts.ts';
 import { proofTexts } from './evacuations.ts';
@@ -9,6 +9,7 @@ import { heldWording } from './held-host.ts';
 import {
 	diskLossNote,
 	localDisksText,
+	recoverFix,
 	run,
 	seenOffText,
 	sentences,
@@ -50,11 +51,10 @@ export function unreportedHostWording(
 		isHeard ? 'It sends heartbeats to Nova again' : progressText(progress),
 		localDisksText(facts.local_disks),
 	);
+	const host = { ...facts, ...situation };
+	const [note, fix] = [diskLossNote(host), recoverFix(host, { isOff: true })];
 	const repairOrCutPower = (repair: string) =>
-		run(
-			`${repair}. Or cut the host's power. ${seenOffText(name)}${diskLossNote(situation)}`,
-			fixes.recoverConfirmedOff(facts),
-		);
+		run(`${repair}. Or cut the host's power. ${seenOffText(name)}${note}`, fix);
 	if (holds.length === 0 && progress.kind === 'fencing' && progress.error === reasons.noBmcEntry)
 		return {
 			summary,
@@ -78,7 +78,8 @@ export function unreportedHostWording(
 	}
 	if (progress.mode === 'verify' && progress.error === reasons.bmcOn) {
 		const outlook = 'With fencing.mode verify, hostmonitor waits until it is off.';
-		return { summary, evidence, outlook, next: `unless its VMs work, power ${name} off.` };
+		const next = `unless its VMs work, power ${name} off. Only if its BMC then fails, and you have seen that it has no power${note}, run: ${fix}`;
+		return { summary, evidence, outlook, next };
 	}
 	const outlook = 'Not evacuating until it is proven off. hostmonitor keeps trying.';
 	return { summary, evidence, outlook, ...repairOrCutPower('if this lasts, repair its BMC') };

@@ -35,8 +35,6 @@ export type HeldHostFacts = AboutHost<{
 	answers?: true;
 	/** If its BMC fails, `recover` has it blocked in Ceph. */
 	blockable?: true;
-	/** Its BMC may be unable to prove that it is off, so `recover` needs `--is-off`. */
-	needs_is_off?: true;
 	/** With `vm_disks: ask`: the names of the VMs whose disks an evacuation may erase. */
 	local_disks?: readonly string[];
 	dark?: HoldEndFacts;

@@ -321,7 +321,7 @@ function readReadiness(world: World, { fence, nova, readOwnDisks }: Context): Re
  */
 export async function observeWithMasakari(
 	context: Context,
-): Promise<World & { readonly masakari: MasakariFacts }> {
+): Promise<World & { readonly masakari: MasakariFacts; readonly readiness: Readiness }> {
 	const withoutMasakari = { reads: {}, masakari: null };
 	const [masakari, world] = await Promise.all([
 		readMasakari(context),

@@ -39,6 +39,8 @@ export interface WatchesAndChecksInput {
 	readonly serviceToken?: string | undefined;
 }
 
+export const watchesFileName = 'hostmonitor.json';
+
 /**
  * Renders `hostmonitor.json`: the watches and checks that this network's agent runs on a
  * controller. Paths must be absolute, because agents run in `/`.
@@ -58,7 +60,7 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 		'--network',
 		network,
 	]);
-	if (network !== hub) return jsonFile('hostmonitor.json', { watches: [snapshot] });
+	if (network !== hub) return jsonFile(watchesFileName, { watches: [snapshot] });
 	const aggregate = watch(
 		{ type: 'keyprefix', prefix: `${kvPrefix}/networks/` },
 		commandFor('handlers/aggregate-hosts.js'),
@@ -87,7 +89,7 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 			...(input.hasLinksCheck ? [{ ...check('links'), status: 'passing' }] : []),
 		],
 	};
-	return jsonFile('hostmonitor.json', {
+	return jsonFile(watchesFileName, {
 		enable_local_script_checks: true,
 		watches: [snapshot, aggregate],
 		services: [service],
@@ -98,7 +100,7 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
  * A stand-in for `hostmonitor.json` that only enables script checks, for an agent that must be
  * restarted before it accepts any.
  */
-export const enableScriptChecksFile = jsonFile('hostmonitor.json', {
+export const enableScriptChecksFile = jsonFile(watchesFileName, {
 	enable_local_script_checks: true,
 });
 

@@ -17,7 +17,7 @@ import { ensureCertificates } from './authorities.ts';
 import { readEmbeddedFiles } from './embedded.ts';
 import { type AgentToInstall, type FileToInstall, installerText } from './installer-script.ts';
 import { readNpmLocation } from './npm-location.ts';
-import { requireAnswersAtFirstInstallation } from './open-questions.ts';
+import { requireAnswersAtFirstInstallation, tracesInKeys } from './open-questions.ts';
 import {
 	parseRole,
 	type Role,
@@ -159,7 +159,7 @@ const options = {
 async function run(call: Call, args: Arguments<typeof options>): Promise<Result> {
 	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call, args);
 	const host = requireOneArgument(hosts, 'HOST');
-	requireAnswersAtFirstInstallation(config, keysDirectory);
+	requireAnswersAtFirstInstallation(config, tracesInKeys(config, keysDirectory));
 	await ensureCertificates(config, keysDirectory, call);
 	const secrets = await loadOrCreateSecrets(keysDirectory);
 	const filesWith = (variant: Config) => filesForHost(variant, role, host, keysDirectory, secrets);

@@ -23,21 +23,28 @@ const fencingQuestion = (file: string) =>
 /** Returns a text for each of the two questions that the files leave open, with its choices. */
 export function openQuestions(config: Config): string[] {
 	const { declared, fencingFile, vmDisks } = config;
-	const isFencingOpen =
-		declared.fencing.mode === undefined && fencingFile && loadFencing(fencingFile).size === 0;
+	// The author of `off` may have meant `none`.
+	const isUnanswered = declared.fencing.mode === undefined || declared.fencing.mode === 'off';
+	const isFencingOpen = isUnanswered && fencingFile && loadFencing(fencingFile).size === 0;
 	return [
 		...(isFencingOpen ? [fencingQuestion(fencingFile)] : []),
 		...(vmDisks === undefined ? [disksQuestion(config)] : []),
 	];
 }
 
+/** Returns the files of which an earlier installation has left at least one in its keys directory. */
+export const tracesInKeys = ({ settings }: Config, keysDirectory: string): string[] => [
+	join(keysDirectory, 'secret'),
+	join(keysDirectory, settings.hub, 'ca.pem'),
+];
+
 /**
  * Throws a ConfigError if a first installation would act with an open question. An installation is the
- * first if its keys directory has no CA yet. A later one goes on, because the cloud depends on it.
+ * first if none of the files `traces` exists. A later one goes on, because the cloud depends on it.
  */
-export function requireAnswersAtFirstInstallation(config: Config, keysDirectory: string): void {
+export function requireAnswersAtFirstInstallation(config: Config, traces: readonly string[]): void {
 	const { file, settings } = config;
-	if (settings.mode !== 'act' || existsSync(join(keysDirectory, settings.hub, 'ca.pem'))) return;
+	if (settings.mode !== 'act' || traces.some((path) => existsSync(path))) return;
 	const questions = openQuestions(config);
 	if (questions.length === 0) return;
 	throw new ConfigError(

@@ -22,13 +22,14 @@ import {
 	rpcPort,
 	type SiteInput,
 	tlsFileNames,
+	watchesFileName,
 } from './agent-config.ts';
 import { ensureCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
 import { readEmbeddedFiles } from './embedded.ts';
 import { readGossipPort, readScriptCheckSetting } from './existing-agent.ts';
 import { readNpmLocation } from './npm-location.ts';
-import { requireAnswersAtFirstInstallation } from './open-questions.ts';
+import { requireAnswersAtFirstInstallation, tracesInKeys } from './open-questions.ts';
 import { addressesOf, renderReachChecks } from './reach-checks-file.ts';
 import { loadOrCreateSecrets, readKeyFile, type Secrets, tokenPurposes } from './secrets.ts';
 import { writeOrDiffFiles } from './write-files.ts';
@@ -297,7 +298,8 @@ async function run(call: Call, { values }: Arguments<typeof options>): Promise<R
 	}
 	const { tls } = config.agents ?? defaultAgents;
 	const mayMakeCertificates = tls && !check;
-	if (certificates && mayMakeCertificates) requireAnswersAtFirstInstallation(config, certificates);
+	if (certificates && !check && (tls || values.host))
+		requireAnswersAtFirstInstallation(config, tracesInKeys(config, certificates));
 	const certificateLines =
 		certificates && mayMakeCertificates ? await ensureCertificates(config, certificates, call) : [];
 	if (!out) {
@@ -305,6 +307,8 @@ async function run(call: Call, { values }: Arguments<typeof options>): Promise<R
 		throw new UsageError('--out DIR is missing');
 	}
 	if (!role && !network) throw new UsageError('--role is missing: expected controller or compute');
+	if (!role && network === config.settings.hub && !check)
+		requireAnswersAtFirstInstallation(config, [join(out, watchesFileName)]);
 	if (!role && network && !check && (await needsRestartForScriptChecks(config, network, call))) {
 		const { lines } = await writeOrDiffFiles(out, [enableScriptChecksFile], { checkOnly: false });
 		const error = new ConfigError(

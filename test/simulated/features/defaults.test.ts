@@ -38,7 +38,22 @@ const failures = {
 	'loses its storage': (cloud: Cloud) => cloud.networks.cut('n01', 20, Infinity, ['storage']),
 };
 
+/** Cuts the power of these hosts and their BMCs, runs the `recover` of an alert, and awaits Masakari. */
+async function followAlert(
+	{ cloud, run, until, wait }: Awaited<ReturnType<typeof startWith>>,
+	next: string | undefined,
+	hosts = ['n01'],
+) {
+	const [, args = ''] = /run: hostmonitor recover (.*)/.exec(next ?? '') ?? [];
+	for (const host of hosts) cloud.machine(host).enter('off');
+	withSilentBmcs(cloud);
+	await wait(30);
+	assert.ok((await run(recover, args.replaceAll('"', ''))).ok, next);
+	await until(() => cloud.masakari.rows.length === hosts.length);
+}
+
 for (const [lacks, changes] of [
+	['a BMC that reports on', []],
 	['no BMC', [withoutBmcs]],
 	['a local disk', [withLocalDisk]],
 	['a local disk and no BMC', [withLocalDisk, withoutBmcs]],
@@ -47,21 +62,42 @@ for (const [lacks, changes] of [
 ] as const) {
 	for (const [how, fail] of Object.entries(failures)) {
 		test(`a host with ${lacks} that ${how} is held, and its one alert has the command that goes on`, async () => {
-			const { cloud, run, until, wait, pages } = await startWith(changes);
+			const story = await startWith(changes);
+			const { cloud, wait, pages } = story;
 			const pagesOfHost = () => pages().filter(({ host }) => host === 'n01');
 			fail(cloud);
 			await wait(280);
 			assert.deepEqual([cloud.masakari.rows, [...cloud.power.poweredOff]], [[], []]);
 			const [page, ...others] = pagesOfHost();
-			const [, args = ''] = /run: hostmonitor recover (.*)/.exec(page?.parts?.next ?? '') ?? [];
-			cloud.machine('n01').enter('off');
-			await wait(30);
-			assert.ok((await run(recover, args.replaceAll('"', ''))).ok, page?.text);
-			await until(() => cloud.masakari.rows.length > 0);
+			await followAlert(story, page?.parts?.next);
 			assert.deepEqual(others, []);
 		});
 	}
 }
+
+test('the command in the alert about a host that Consul has lost goes on', async () => {
+	const story = await startWith([withoutBmcs]);
+	const page = () => story.pages().find(({ code }) => code === 'host-lost');
+	await story.wait(20);
+	story.cloud.machine('n01').enter('off');
+	story.cloud.networks.removeHost('n01');
+	await story.until(() => page() !== undefined);
+	await followAlert(story, page()?.parts?.next);
+});
+
+test('the command in the alert about hosts that hang together goes on', async () => {
+	const [story, hosts] = [await startWith([]), ['n01', 'n02']];
+	for (const host of hosts) story.cloud.machine(host).fail('hung', 20);
+	await story.until(() => story.pages().length > 0);
+	await followAlert(story, story.pages()[0]?.parts?.next, hosts);
+});
+
+test('recover without --is-off says that a host without a BMC still needs it', async () => {
+	const { cloud, run, wait } = await startWith([withoutBmcs]);
+	failures.hangs(cloud);
+	await wait(120);
+	assert.match((await run(recover, 'n01 --reason dead')).text, /lists no BMC.*with --is-off/);
+});
 
 test('the alert about a host without an entry does not ask for the repair of its BMC', async () => {
 	const { cloud, until, pages } = await startWith([withoutBmcs]);

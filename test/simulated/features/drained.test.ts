@@ -44,6 +44,13 @@ test('a disabled host with stopped VMs keeps its power, also when a start of one
 
 const lookalikes: readonly (readonly [string, (cloud: Cloud) => unknown])[] = [
 	['is disabled, but has running VMs', (cloud) => disable(cloud, 'n01')],
+	[
+		'is disabled, but has guests of VMs in ERROR',
+		(cloud) => {
+			disable(cloud, 'n01');
+			for (const vm of cloud.nova.vmsOn('n01')) cloud.nova.update(vm, { state: 'error' });
+		},
+	],
 	['is empty, and disabled by nova-compute', (cloud) => drain(cloud, 'n01', 'AUTO: no libvirt')],
 ];
 for (const [what, prepare] of lookalikes) {

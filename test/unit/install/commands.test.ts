@@ -143,7 +143,10 @@ test('a first installation that is to act stops until both questions have an ans
 	};
 	await assert.rejects(install(''), /List the BMCs.*mode: none.*\n.*vm_disks: shared/);
 	await assert.rejects(install('vm_disks: ask'), /List the BMCs/);
+	await assert.rejects(install('vm_disks: ask\nfencing: { mode: off }'), /List the BMCs/);
 	await assert.rejects(install('fencing: { mode: none }'), /vm_disks is not set/);
+	const forExistingAgent = ['--network', 'storage', '--out', join(dir, 'new agent')];
+	await assert.rejects(hostmonitor(['render', '--config', file, ...forExistingAgent]), /vm_disks/);
 	assert.ok(!existsSync(newKeys));
 	assert.match(await install('vm_disks: ask\nfencing: { mode: verify }'), /^#!/);
 	assert.match(await install(''), /^#!/);

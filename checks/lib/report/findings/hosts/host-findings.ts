@@ -34,7 +34,6 @@ import {
 } from '#core/model/world.ts';
 import { type Finding, type Level, levels } from '../../../model/finding.ts';
 import type { HeldHostFacts } from '../../../model/finding-facts.ts';
-import { bmcFault } from '../../../outage/bmc-faults.ts';
 import { finding } from '../findings.ts';
 import { flappingFindingOr } from './flapping.ts';
 import { holdEndFactsOf } from './hold-ends.ts';
@@ -63,16 +62,6 @@ export const affectedNetworksOf = (vector: Vector): Vector =>
 	Object.fromEntries(Object.entries(vector).filter(([, health]) => health !== 'up'));
 
 /**
- * Whether the operator's statement may have to be the proof. With the fencing mode `verify`, the
- * operator has to power the host off anyway, and its BMC may have failed with it.
- */
-function needsIsOff(host: string, world: SharedWorld): boolean {
-	const { mode } = world.settings.fencing;
-	if (mode === 'none' || isBlockable(host, world)) return false;
-	return mode === 'verify' || bmcFault(host, world)?.kind === 'unusable';
-}
-
-/**
  * Returns the facts that the remedy for a held host depends on: whether it is partly reachable,
  * whether its address answers, and whether `forget` would accept it.
  */
@@ -82,11 +71,7 @@ export function remedyFactsOf(
 ): Omit<HeldHostFacts, 'holds' | 'dead'> {
 	const { host, name, vector } = facts;
 	const atRisk = vmsWithLocalDisk(host, world);
-	const common = {
-		name,
-		...(atRisk.length > 0 && { local_disks: atRisk }),
-		...(needsIsOff(host, world) && { needs_is_off: true as const }),
-	};
+	const common = { name, ...(atRisk.length > 0 && { local_disks: atRisk }) };
 	// `only`: the host is partly reachable, and only these networks are affected.
 	if (!isUpNowhere(vector)) return { ...common, only: affectedNetworksOf(vector) };
 	return {
