@@ -295,6 +295,7 @@ async function startOldMonitor(t: TestContext): Promise<void> {
 }
 
 test('a first installation without answers stops before it changes anything', slow, async (t) => {
+	writeInventory();
 	await startOldMonitor(t);
 	const unanswered = { hostmonitor_fencing: '', hostmonitor_config: {} };
 	const { exitCode, all } = await runPlaybook('-e', JSON.stringify(unanswered));
