@@ -79,7 +79,7 @@ export const realTimeSuites: Readonly<Record<string, Row>> = {
 	[`releases/${previousRelease.version}`]: {
 		proves: `A cloud is upgraded from ${previousRelease.version} and rolled back while hosts fail`,
 		tier: 'ci',
-		setup: ['consul', 'build', 'previousRelease'],
+		setup: ['consul', 'build', 'previousRelease', 'fping'],
 		command: nodeTest('test/system/releases/rolling-upgrade.test.ts'),
 		part: { wholeIn: 'release' },
 		covers: [...storedForms, ...installation],

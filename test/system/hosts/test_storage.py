@@ -438,7 +438,7 @@ class OpenPoints(unittest.TestCase):
             ("the operator has counted them", points_of(engines=both, own_retrying_engines=[1]), "^$"),
             ("the operator has counted two", points_of(own_retrying_engines=[2]), "says that 2 "),
             ("the files contradict that count", points_of(retries, retries, own_retrying_engines=[1]), "several"),
-            ("the only engine is not read", points_of(engines=["e1"]), "^$"),
+            ("the only engine is not read", points_of(engines=["e1"]), "could not read it .* on e1,.* = 360`"),
             ("the default wait", points_of(""), r"it is 90 on e1\. .* = 360` .* of /k/masakari/e1/\S+$"),
             ("a wait as long as Nova's", points_of(f"{wait}300"), "it is 300 on e1"),
             ("a shorter wait of Nova", points_of("", nova="vif_plugging_timeout = 60"), "^$"),

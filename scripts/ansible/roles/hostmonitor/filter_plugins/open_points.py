@@ -105,8 +105,7 @@ def nova_files_text(facts: Facts, settings: list[Facts]) -> str:
 def retry_points(facts: Facts) -> Points:
     settings = settings_of(facts, RETRIES)
     retrying = hosts_of([setting for setting in settings if setting["value"] >= 0])
-    engines = {*facts["engines"], *hosts_of(settings)}
-    unread = engines - set(hosts_of(settings))
+    unread = set(facts["engines"]) - set(hosts_of(settings))
     own_count = next(iter(facts["own_retrying_engines"]), None)
     harm = "Two engines can evacuate one VM at once, so that it runs twice."
     if len(retrying) > 1:
@@ -114,7 +113,7 @@ def retry_points(facts: Facts) -> Points:
             f"{RETRIES}: several Masakari engines retry failed evacuations, on {listed(retrying)}. {harm} "
             f"Write `{RETRIES} = -1` into [DEFAULT] of {engine_files_text(facts, settings, retrying[1:])}."
         )
-    if own_count not in (None, 0, 1) or (unread and len(engines) > 1 and own_count is None):
+    if own_count not in (None, 0, 1) or (unread and own_count is None):
         cause = (
             f"the playbook could not read it for the Masakari engines on {listed(unread)}, and by default all retry"
             if own_count is None
