@@ -87,6 +87,7 @@ function writeConfig(tokenFiles?: { readonly own: string; readonly service: stri
 		masakari: { cloud: 'monitor' },
 		mode: 'act',
 		confirm: '10s',
+		fencing: { mode: 'none' },
 		vm_disks: 'shared',
 		measure_links: false,
 		// On loopback, the kernel answers a probe for every host, also for one that has crashed.

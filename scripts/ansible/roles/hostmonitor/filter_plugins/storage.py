@@ -119,7 +119,7 @@ def nova_disks(found: Facts, in_play: list[str], declared: dict[str, str], earli
     """Returns whether the hosts prove one store for Nova's disks, and else what speaks against that.
 
     `declared` is what the inventory says of each compute host. It can only show that disks are local. `earlier` is
-    what an earlier run has noted, which stands in for the hosts that are not in the play.
+    what an earlier run has noted, which is used for the hosts that are not in the play.
     """
     stores = [store for store in found["stores"] if store["service"] == "nova-compute"]
     names = nova_store_names(stores)
