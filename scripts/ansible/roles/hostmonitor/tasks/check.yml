@@ -109,8 +109,10 @@
       Write power-off to have failed hosts powered off, verify to only read their BMCs, or none to disable fencing.
     quiet: true
   loop:
-    - { key: hostmonitor_fencing, value: "{{ 'verify' if hostmonitor_fencing == '' else hostmonitor_fencing }}" }
-    - { key: fencing.mode in hostmonitor_config, value: "{{ hostmonitor_config.fencing.mode | default('verify') }}" }
+    - key: hostmonitor_fencing
+      value: "{{ 'verify' if hostmonitor_fencing == '' else hostmonitor_fencing }}"
+    - key: fencing.mode in hostmonitor_config
+      value: "{{ hostmonitor_config.fencing.mode | default('verify') }}"
   when: hostmonitor_state == 'present' and _hostmonitor_role == 'controller'
 
 # Anything else would replace the playbook's section, and with it the fencing mode.
