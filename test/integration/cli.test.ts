@@ -103,9 +103,9 @@ describe('hostmonitor', () => {
 
 	test('validate --online is ready to act in mode observe, once no point is open', async () => {
 		const incomplete = await runCli(0, 'validate --online');
-		assert.match(incomplete, /\nchecklist\n(.*\n){11}not ready to act.* alarms, disks$/);
+		assert.match(incomplete, /\nchecklist\n(.*\n){11}not ready to act.* alarms, retries$/);
 		const complete = shared.writeConfig({
-			masakari: { endpoint: masakari.url, auth: 'none', wait: '3m' },
+			masakari: { endpoint: masakari.url, auth: 'none', wait: '3m', retrying_engines: 1 },
 			confirm: '30s',
 			mode: 'observe',
 			vm_disks: 'shared',

@@ -19,6 +19,7 @@ import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern, literalPattern } from '#test/support/findings.ts';
 import { atExit, claimCloudNumber, hostAddress, killMarked } from '#test/support/processes.ts';
 import { slow } from '#test/support/suites/slow.ts';
+import { waivers } from '#test/support/waivers.ts';
 
 describe('an installation by hostmonitor render', () => {
 	const networks = ['management', 'storage'];
@@ -57,6 +58,7 @@ describe('an installation by hostmonitor render', () => {
 			JSON.stringify({
 				networks: Object.fromEntries(entries),
 				masakari: { endpoint: 'http://127.0.0.1:9/v1', auth: 'none' },
+				...waivers,
 				cache_dir: dir,
 				agents: {
 					controllers: 1,
