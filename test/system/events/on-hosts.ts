@@ -13,6 +13,7 @@ import { parse, stringify } from 'yaml';
 import { root } from '#cli/repository.ts';
 import { consulBinary } from '#test/support/consul/agent.ts';
 import { providePackages } from '#test/support/package.ts';
+import { provideVaultPassword } from '../hosts/ansible-releases.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-wake-'));
@@ -43,6 +44,7 @@ async function ansible(program: string, ...args: readonly string[]): Promise<voi
 	const env = {
 		PATH,
 		LC_ALL: 'C.UTF-8',
+		...provideVaultPassword(workDir),
 		ANSIBLE_HOME: workDir,
 		ANSIBLE_SSH_CONTROL_PATH_DIR: workDir,
 	};

@@ -17,7 +17,7 @@ import { eventually } from '#test/support/eventually.ts';
 import { bmcPassword } from '#test/support/fence/bmc.ts';
 import { providePackages } from '#test/support/package.ts';
 import { slow } from '#test/support/suites/slow.ts';
-import { ansibleBinDir } from './ansible-releases.ts';
+import { ansibleBinDir, provideVaultPassword } from './ansible-releases.ts';
 import { provideFencePackages } from './fence-packages.ts';
 import { identityOf, setHardware } from './hardware.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
@@ -58,6 +58,7 @@ async function runPlaybook(further: object, ...options: readonly string[]): Prom
 	const command = ['ansible-playbook', '-i', inventory, ...options, 'hostmonitor.yml'];
 	const [file = '', ...args] = hosts.commandOnBridge(...command);
 	const env = {
+		...provideVaultPassword(workDir),
 		ANSIBLE_HOME: workDir,
 		ANSIBLE_SSH_CONTROL_PATH_DIR: join(workDir, 'cp'),
 		LC_ALL: 'C.UTF-8',

@@ -19,6 +19,7 @@ import {
 	type AnsibleRelease,
 	ansibleBinDir,
 	installAnsibleReleases,
+	provideVaultPassword,
 	unevaluableVariables,
 } from './ansible-releases.ts';
 import { provideFencePackages } from './fence-packages.ts';
@@ -61,6 +62,7 @@ async function runPlaybook(release: AnsibleRelease, expectedExitCode: 0 | 2, ...
 	const command = ['ansible-playbook', '-i', pathOf('inventory.yml'), ...args, 'hostmonitor.yml'];
 	const [file = '', ...rest] = hosts.commandOnBridge(...command);
 	const env = {
+		...provideVaultPassword(workDir),
 		ANSIBLE_HOME: workDir,
 		ANSIBLE_SSH_CONTROL_PATH_DIR: pathOf('cp'),
 		LC_ALL: 'C.UTF-8',

@@ -16,6 +16,7 @@ import { bmcPassword } from '#test/support/fence/bmc.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { providePackages } from '#test/support/package.ts';
 import { slow } from '#test/support/suites/slow.ts';
+import { provideVaultPassword } from './ansible-releases.ts';
 import { provideFencePackages } from './fence-packages.ts';
 import { identityOf, setHardware } from './hardware.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
@@ -76,9 +77,9 @@ function writeInventory(): void {
 function ansible(...command: readonly string[]) {
 	const [file = '', ...args] = hosts.commandOnBridge(...command);
 	const env = {
+		...provideVaultPassword(workDir),
 		ANSIBLE_HOME: workDir,
 		ANSIBLE_SSH_CONTROL_PATH_DIR: pathOf('cp'),
-		ANSIBLE_VAULT_PASSWORD_FILE: pathOf('vault-password'),
 		LC_ALL: 'C.UTF-8',
 		PATH: [join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
 		PYTHONWARNINGS: 'ignore',
@@ -133,7 +134,6 @@ describe('fencing with the playbook', slow, () => {
 		writeExamples('ansible-fencing.md', examples);
 		writeExamples('kolla.md', ['globals.yml']);
 		writeInventory();
-		writeFileSync(pathOf('vault-password'), 'vault');
 		assert.equal((await ansible('ansible-vault', 'encrypt', pathOf('vault.yml'))).exitCode, 0);
 		await eventually(() => serverLog.includes('listens'), { what: 'the BMCs' });
 	});

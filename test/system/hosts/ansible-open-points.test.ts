@@ -4,10 +4,12 @@
  */
 
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { slow, slowIf } from '#test/support/suites/slow.ts';
 import { installAnsibleReleases } from './ansible-releases.ts';
 import { checkCloud, readRendered } from './local-cloud.ts';
+import { writeTree } from './local-tasks.ts';
 
 const novaConf = 'kolla/nova-compute/nova.conf';
 const masakariConf = 'kolla/masakari-engine/masakari.conf';
@@ -80,6 +82,44 @@ test('one controller in the mode act is enough to stop a run', slow, async () =>
 	const output = await checkCloud(2, unsafeFiles, unsafeCloud, { inventory });
 	assert.deepEqual(openPointsIn(output), allPoints);
 });
+
+const withoutVault = { _hostmonitor_vault_file: '' };
+const observing = { ...cloud, ...withoutVault, hostmonitor_mode: 'observe' };
+const keysFileWith = (text: string) => ({
+	hostmonitor_keys: join(writeTree({ keys: text }), 'keys'),
+});
+
+test('a missing vault password is named together with all that is open', slow, async () => {
+	const output = await checkCloud(2, unsafeFiles, { ...unsafeCloud, ...withoutVault });
+	assert.deepEqual(openPointsIn(output), ['hostmonitor_keys', ...allPoints]);
+});
+
+for (const [title, vars] of [
+	['no keys file', {}],
+	['an empty keys file', keysFileWith('')],
+] as const) {
+	test(
+		`without a vault password, ${title} stops even the mode observe`,
+		slowIf('hostmonitor_keys' in vars),
+		async () => {
+			const output = await checkCloud(2, sharedDisks, { ...observing, ...vars });
+			assert.match(
+				output,
+				/hostmonitor_keys: .*export ANSIBLE_VAULT_PASSWORD_FILE=.*true\.\\nNothing was changed\."/,
+			);
+		},
+	);
+}
+
+for (const [title, vars] of [
+	['the operator allows', { hostmonitor_allow_unencrypted_keys: true }],
+	['are stored already', keysFileWith('H4sI')],
+] as const) {
+	test(`unencrypted keys that ${title} only cause a warning`, slow, async () => {
+		const output = await checkCloud(0, sharedDisks, { ...observing, ...vars });
+		assert.match(output, /WARNING: The keys in \S+ are stored unencrypted/);
+	});
+}
 
 const bmc = { hostmonitor_bmc: { options: { ip: '10.9.0.2' } } };
 const noFencing = { hostmonitor_fencing: 'none' };

@@ -1,5 +1,7 @@
-/** The releases of ansible-core that the tests run, as the set-ups `ansible` and `ansible-range` install them. */
+/** The releases of ansible-core that the tests run, as the set-ups `ansible` and `ansible-range` install them, and their environment. */
 
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 
@@ -10,6 +12,13 @@ export const ansibleBinDir = (release: AnsibleRelease = 'usual'): string =>
 	fromRoot(`.cache/${folders[release]}/bin`);
 
 export const installAnsibleReleases = () => execa(fromRoot('test/support/setup/ansible-range'));
+
+/** Writes the vault password that a first installation needs into `dir`, and returns the variable that an operator exports. */
+export function provideVaultPassword(dir: string) {
+	const file = join(dir, 'vault-password');
+	writeFileSync(file, 'vault', { mode: 0o600 });
+	return { ANSIBLE_VAULT_PASSWORD_FILE: file };
+}
 
 /** Variables as deployment tools have them: only their own plugins and roles can evaluate them. */
 export const unevaluableVariables = {

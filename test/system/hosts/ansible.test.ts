@@ -21,6 +21,7 @@ import {
 	type AnsibleRelease,
 	ansibleBinDir,
 	installAnsibleReleases,
+	provideVaultPassword,
 	unevaluableVariables,
 } from './ansible-releases.ts';
 import { type Hosts, listSystemState, sshKey, startHosts } from './hosts.ts';
@@ -54,12 +55,12 @@ const vm_disks = 'local';
 
 const env = {
 	ANSIBLE_FORKS: '20',
+	...provideVaultPassword(workDir),
 	ANSIBLE_HOME: workDir,
 	// SSH control connections outlive a playbook, and an earlier run's hosts had the same addresses.
 	ANSIBLE_SSH_CONTROL_PATH_DIR: join(workDir, 'cp'),
 	// Ansible refuses to run without a UTF-8 locale.
 	LC_ALL: 'C.UTF-8',
-	ANSIBLE_VAULT_PASSWORD_FILE: join(workDir, 'vault-password'),
 	PATH: [ansibleBinDir(), process.env['PATH']].join(delimiter),
 	OSA_CONFIG_DIR: join(workDir, 'openstack_deploy'),
 	PYTHONWARNINGS: 'ignore',
@@ -197,7 +198,6 @@ before(async () => {
 	// As with kolla-ansible, only this machine has the CA file.
 	const cacert = join(workDir, 'root.crt');
 	writeFileSync(cacert, rootCertificates[0] ?? '');
-	writeFileSync(env.ANSIBLE_VAULT_PASSWORD_FILE, 'vault');
 	const cloudOf = (username: string) => {
 		const user = { username, password, user_domain_name: 'Default' };
 		const project = { project_name: 'admin', project_domain_name: 'Default' };
@@ -381,7 +381,7 @@ test(
 	'the tag preflight changes nothing, writes no task to a disk, and warns of unencrypted keys',
 	slow,
 	async () => {
-		const withoutVault = ['-e', '_hostmonitor_vault_file='];
+		const withoutVault = ['-e', '_hostmonitor_vault_file= hostmonitor_allow_unencrypted_keys=true'];
 		const output = await runPlaybookOkWith(
 			'oldest',
 			'--tags',

@@ -48,7 +48,6 @@ export function checkCloud(exitCode: 0 | 2, files: Files, more: object, options:
 		_hostmonitor_volume_hosts: ['s1'],
 		_hostmonitor_read_paths: [join(etc, 'pasted.yml')],
 		_hostmonitor_inventory_config: {},
-		_hostmonitor_is_encrypted: true,
 		_hostmonitor_python: 'python-in-play',
 		_hostmonitor_etc: etc,
 		_hostmonitor_installed_config: join(etc, 'hostmonitor.yaml'),

@@ -7,7 +7,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { after, before } from 'node:test';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
-import { type AnsibleRelease, ansibleBinDir } from './ansible-releases.ts';
+import { type AnsibleRelease, ansibleBinDir, provideVaultPassword } from './ansible-releases.ts';
 
 export const roleDir = join(root, 'scripts/ansible/roles/hostmonitor');
 export const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-tasks-'));
@@ -59,6 +59,7 @@ export async function runTasks(
 	const { exitCode, all } = await execa('ansible-playbook', args, {
 		cwd: workDir,
 		env: {
+			...provideVaultPassword(workDir),
 			ANSIBLE_HOME: workDir,
 			ANSIBLE_TASK_TIMEOUT: '120',
 			// Hides the OpenStack services of this machine from the role.

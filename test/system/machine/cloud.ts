@@ -13,6 +13,7 @@ import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { type BmcIdentity, bmcPassword, startBmc } from '#test/support/fence/bmc.ts';
 import { monitorUser, startStandIn } from '#test/support/stand-in/openstack.ts';
+import { provideVaultPassword } from '../hosts/ansible-releases.ts';
 import { identityOf, setHardware } from '../hosts/hardware.ts';
 import { type Hosts, openHosts } from '../hosts/hosts.ts';
 import {
@@ -89,6 +90,7 @@ async function runPlaybook(...args: readonly string[]): Promise<string> {
 		{
 			cwd: join(root, 'scripts/ansible'),
 			env: {
+				...provideVaultPassword(workDir),
 				ANSIBLE_HOME: workDir,
 				ANSIBLE_LOG_PATH: pathOf('playbook.log'),
 				ANSIBLE_SSH_CONTROL_PATH_DIR: socketDir,

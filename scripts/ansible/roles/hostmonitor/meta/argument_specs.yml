@@ -45,8 +45,13 @@ argument_specs:
         type: str
       hostmonitor_keys:
         description: "The file on the control node in which the first run saves all certificates, gossip keys and ACL tokens.
-          Keep it: later runs need it. It is encrypted only if a vault password file is configured."
+          Keep it: later runs need it. It is encrypted with the password in C(ANSIBLE_VAULT_PASSWORD_FILE)."
         type: str
+      hostmonitor_allow_unencrypted_keys:
+        description: Set it to C(true) to let a first installation without a vault password file store that file unencrypted.
+          Whoever can read the file then has full access to Consul, and the OpenStack credential.
+        type: bool
+        default: false
       hostmonitor_rotate:
         description: Set it with C(-e) for one run, to take the next step of rotating C(keys), C(certificates) or C(ca).
         type: str

@@ -1,5 +1,6 @@
 # Names all that must change before hostmonitor may act, and stops a run in the mode act. A run in the mode
-# observe goes on. filter_plugins/open_points.py has the rules.
+# observe goes on. filter_plugins/open_points.py has the rules. A first installation that could not encrypt its keys
+# stops here in either mode, so that one run names all that is missing.
 - name: Check whether the installed hostmonitor acts already
   ansible.builtin.command:
     argv: [grep, -qsE, '^mode: *act\b', "{{ _hostmonitor_installed_config }}"]
@@ -68,19 +69,32 @@
   ansible.builtin.import_tasks: masakari-lines.yml
   when: ansible_check_mode or 'preflight' in ansible_run_tags or (_hostmonitor_acts | bool and _hostmonitor_open_points | length > 0)
 
-- name: Check that hostmonitor may act
+- name: Check that hostmonitor may act, and that new keys can be encrypted
   ansible.builtin.assert:
-    that: _hostmonitor_open_points | length == 0
+    that: _hostmonitor_stopping_points | length == 0 and not _hostmonitor_lacks_vault | bool
     fail_msg: |-
-      {% for point in _hostmonitor_open_points %}
+      {% if _hostmonitor_lacks_vault | bool %}
+      {{ _hostmonitor_vault_advice }}
+      {% endif %}
+      {% for point in _hostmonitor_stopping_points %}
       {{ point }}
       {% endfor %}
+      {% if _hostmonitor_stopping_points %}
       Nothing was changed. After you have changed a file of OpenStack, {{ _hostmonitor_apply }}. Then run this playbook again.
       Until then, you can set hostmonitor_mode: observe, in which hostmonitor evacuates no host.
+      {%- else %}
+      Nothing was changed.
+      {%- endif %}
     quiet: true
   vars:
+    _hostmonitor_stopping_points: "{{ _hostmonitor_open_points if _hostmonitor_acts | bool else [] }}"
     _hostmonitor_apply: "{{ 'run kolla-ansible reconfigure' if _hostmonitor_is_kolla | bool else 'restart its service' }}"
-  when: _hostmonitor_acts | bool
+    _hostmonitor_vault_advice: >-
+      hostmonitor_keys: {{ _hostmonitor_path.keys_file }} has no keys yet, and new ones cannot be encrypted, because
+      ANSIBLE_VAULT_PASSWORD_FILE is not set. A vault password on the command line does not count. Run
+      `[ -e ~/vault-password ] || (umask 077; openssl rand -base64 24 >~/vault-password); export ANSIBLE_VAULT_PASSWORD_FILE=~/vault-password`
+      and back that password up. Only if you accept that whoever can read the keys file has full access to Consul, set
+      hostmonitor_allow_unencrypted_keys: true.
   run_once: true
 
 # fencing.yaml would be invalid, in either mode.
