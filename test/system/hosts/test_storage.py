@@ -270,6 +270,40 @@ class Storage(unittest.TestCase):
         in_container = {**process("nova-compute"), "7/root/etc/ceph/ceph.conf": "fsid = b"}
         self.assertEqual(read_cloud({**in_ceph("fsid = a"), **in_container})["stores"][0]["fsid"], "b")
 
+    def test_the_environment_of_a_service_overrides_its_files(self) -> None:
+        host = {**mounted("ext4 /dev/sdb1 rw"), **in_ceph("fsid = a")}
+        for environment, kind in [
+            ("OS_LIBVIRT__IMAGES_TYPE=qcow2", "local"),
+            ("OS_LIBVIRT__IMAGES_TYPE=$password\0OS_LIBVIRT__PASSWORD=s3cret", ""),
+            ("OS_LIBVIRT__images_type=qcow2", "shared"),
+            ("OS_PASSWORD=s3cret\0OS_DEFAULT__TRANSPORT_URL=s3cret", "shared"),
+        ]:
+            with self.subTest(environment):
+                self.assertEqual(kind_of(disks_of({**host, "7/environ": f"A=b\0{environment}\0"})), kind)
+
+    def test_an_option_from_the_environment_is_named_with_its_variable(self) -> None:
+        variable = "OS_DEFAULT__WAIT_PERIOD_AFTER_EVACUATION"
+        files = {"masakari/masakari.conf": "[DEFAULT]\nwait_period_after_evacuation = 360"}
+        settings = read_host({**files, **process("masakari-engine"), "7/environ": f"{variable}=90"}, "controller")
+        [wait] = [each for each in settings if each["key"] == "wait_period_after_evacuation"]
+        self.assertEqual((wait["value"], wait["file"]), (90, f"the environment of masakari-engine ({variable})"))
+
+    def test_an_abbreviated_argument_counts_and_an_unknown_one_proves_nothing(self) -> None:
+        files = {
+            "nova/nova.conf": f"[libvirt]\n{IN_CEPH}\nimages_rbd_ceph_conf = ROOT/ceph.conf",
+            "ceph.conf": "fsid = a",
+            "more/a.conf": "[libvirt]\nimages_type = lvm",
+            "7/root": Path("/"),
+        }
+        for arguments, kind in [
+            ([], "shared"),
+            (["--config-f", "ROOT/more/a.conf"], "local"),
+            (["--config-di=ROOT/more"], "local"),
+            (["--config_source=s3cret"], ""),
+        ]:
+            with self.subTest(arguments):
+                self.assertEqual(kind_of(disks_of({**files, **process("nova-compute", *arguments)})), kind)
+
     def test_ceph_conf_is_read_as_the_user_of_the_service(self) -> None:
         text = "[client.nova]\nmon-host = a\n[client]\nmon host = b\n[global]\nmon_host = c\n[client.x]\nmon_host = d"
         for conf, user, expected in [
