@@ -43,10 +43,16 @@ const specDetails: Readonly<Record<string, object>> = {
 };
 
 /**
- * Ansible evaluates the options of `main` on every host. These may use variables that only compute
- * hosts have, or a vault that only fencing needs.
+ * Returns the entry point that lists a variable. Ansible evaluates the options of `main` on every host,
+ * and quotes one that fails. The others may hold secrets, so the role checks them itself. Those for
+ * fencing.yaml may also use variables that only compute hosts have, or a vault that only fencing needs.
  */
-const fencingFileOption = /^hostmonitor_(bmc|block$)/;
+function entryPointOf(name: string) {
+	if (/^hostmonitor_(bmc|block$)/.test(name)) return 'fencing-file';
+	return /^hostmonitor_(events_curl|events_apprise|repository)$/.test(name)
+		? 'secret-files'
+		: 'main';
+}
 
 function ansibleTypeOf(value: unknown): string {
 	if (typeof value === 'boolean') return 'bool';
@@ -65,15 +71,20 @@ export function argumentSpecs(): string {
 		const spec = { description, type: ansibleTypeOf(value), ...(isShown && { default: value }) };
 		return [variable.name, { ...spec, ...specDetails[variable.name] }] as const;
 	});
-	const isForFencingFile = ([name]: readonly [string, object]) => fencingFileOption.test(name);
+	const optionsOf = (entryPoint: ReturnType<typeof entryPointOf>) =>
+		Object.fromEntries(options.filter(([name]) => entryPointOf(name) === entryPoint));
 	const argument_specs = {
 		main: {
 			short_description: 'Install, update or remove hostmonitor and its Consul agents',
-			options: Object.fromEntries(options.filter((option) => !isForFencingFile(option))),
+			options: optionsOf('main'),
 		},
 		'fencing-file': {
 			short_description: 'The BMCs, which main reads if fencing is enabled',
-			options: Object.fromEntries(options.filter(isForFencingFile)),
+			options: optionsOf('fencing-file'),
+		},
+		'secret-files': {
+			short_description: 'The texts of other files that may hold secrets, which main reads',
+			options: optionsOf('secret-files'),
 		},
 	};
 	return `# Generated from defaults/main.yml by \`npm run docs\`.\n${stringify({ argument_specs }, { lineWidth: 120 })}`;

@@ -16,7 +16,8 @@ export const installAnsibleReleases = () => execa(fromRoot('test/support/setup/a
 /** Writes the vault password that a first installation needs into `dir`, and returns the variable that an operator exports. */
 export function provideVaultPassword(dir: string) {
 	const file = join(dir, 'vault-password');
-	writeFileSync(file, 'vault', { mode: 0o600 });
+	// The newest ansible-core censors the password wherever it occurs, so it must not be a common word.
+	writeFileSync(file, 'xk3-vq9-zt7', { mode: 0o600 });
 	return { ANSIBLE_VAULT_PASSWORD_FILE: file };
 }
 

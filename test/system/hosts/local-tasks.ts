@@ -35,6 +35,7 @@ export function writeTree(files: Files): string {
 /**
  * Runs a task file and then `postTasks` on `hosts`, asserts the exit code, and returns Ansible's
  * output. `inventory` has the variables of these hosts, and of others that the run leaves out.
+ * `options` are further arguments of `ansible-playbook`.
  */
 export async function runTasks(
 	expectedExitCode: 0 | 2,
@@ -45,6 +46,7 @@ export async function runTasks(
 		inventory = {},
 		postTasks = [] as readonly object[],
 		release = 'usual' as AnsibleRelease,
+		options = [] as readonly string[],
 	} = {},
 ): Promise<string> {
 	const role = { name: roleDir, tasks_from: file, rolespec_validate: false };
@@ -55,7 +57,7 @@ export async function runTasks(
 	writeFileSync(join(workDir, 'vars.json'), JSON.stringify({ ...localVars, ...roleVars, ...vars }));
 	const allHosts = { ...Object.fromEntries(hosts.map((host) => [host, {}])), ...inventory };
 	writeFileSync(join(workDir, 'inventory.json'), JSON.stringify({ all: { hosts: allHosts } }));
-	const args = ['-c', 'local', '-i', 'inventory.json', '-e', '@vars.json', 'play.yml'];
+	const args = ['-c', 'local', '-i', 'inventory.json', '-e', '@vars.json', ...options, 'play.yml'];
 	const { exitCode, all } = await execa('ansible-playbook', args, {
 		cwd: workDir,
 		env: {

@@ -36,6 +36,16 @@ class Credentials(unittest.TestCase):
         with self.assertRaisesRegex(ValueError, "^invalid YAML$"):
             credentials.with_companions(self.clouds, "a", ["password: 's3cret"])
 
+    def test_the_ca_file_is_an_absolute_path_and_an_invalid_file_has_none(self):
+        for cloud_text, path in [
+            ("{cacert: /a.pem, verify: /b.pem}", "/a.pem"),
+            ("{verify: /b.pem}", "/b.pem"),
+            ("{verify: true}", ""),
+            ("{cacert: a.pem}", ""),
+            ("{cacert: /a.pem, password: !s3cret }", ""),
+        ]:
+            self.assertEqual(credentials.ca_file(f"clouds: {{a: {cloud_text}}}", "a"), path)
+
 
 class Deployment(unittest.TestCase):
     def write(self, files):

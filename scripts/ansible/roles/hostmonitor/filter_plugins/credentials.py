@@ -69,9 +69,20 @@ def with_companions(text: str, name: str, companion_texts: list[str]) -> str:
     return str(yaml.safe_dump(merged(mapping_at(file), {"clouds": {plain_name: cloud}}), sort_keys=False))
 
 
+def ca_file(text: str, name: str) -> str:
+    """Returns the absolute path of the CA file that this cloud names, or ''."""
+    try:
+        cloud = mapping_at(yaml.load(text, TextLoader), "clouds", name)
+    except yaml.YAMLError:
+        return ""  # The parser's message may quote a password. `hostmonitor validate` names the line.
+    path = cloud.get("cacert", cloud.get("verify"))
+    return path if isinstance(path, str) and path.startswith("/") else ""
+
+
 class FilterModule:
     def filters(self) -> dict[str, Any]:
         return {
             "hostmonitor_companion_files": companion_files,
             "hostmonitor_with_companions": with_companions,
+            "hostmonitor_ca_file": ca_file,
         }

@@ -15,12 +15,18 @@ from jinja2.runtime import Context
 KEEPS_BROKEN_TEMPLATES = tuple(map(int, ansible_version.split(".")[:2])) < (2, 19)
 
 UNDEFINED = "it uses an undefined"
+# What follows `{{` in a password is taken for a name, too. So only a name such as vault_password is shown.
+NAME = r"([a-z][a-z0-9]*(?:[_.][a-z0-9]+)+)"
+PLAIN_TEXT = "If it is plain text, write !unsafe before it"
 # Ansible's messages quote the variable, which may contain a password. So only these parts are shown.
 CAUSES = [
-    (r"""(?:Could not load|[Nn]o (?:filter|test) named) ["']([\w.]+)""", "it uses the unknown filter or test {}"),
+    (rf"""(?:Could not load|[Nn]o (?:filter|test) named) ["']{NAME}["']""", "it uses the unknown filter or test {}"),
+    (r"Could not load|[Nn]o (?:filter|test) named", "it uses an unknown filter or test"),
     (r"lookup plugin [('\"]([\w.]+)[)'\"] (?:was )?not found", "it uses the unknown lookup {}"),
-    (r"'(\w+)' is undefined", UNDEFINED + " variable, {}"),
-    (r"has no attribute '(\w+)'", UNDEFINED + " attribute, {}"),
+    (rf"'{NAME}' is undefined", UNDEFINED + " variable, {}"),
+    (r"' is undefined", f"{UNDEFINED} variable. {PLAIN_TEXT}"),
+    (rf"has no attribute '{NAME}'", UNDEFINED + " attribute, {}"),
+    (r"has no attribute '", UNDEFINED + " attribute"),
     (r"no vault secrets found", "it is encrypted, and Ansible has no vault password"),
     (r"Decryption failed|undecryptable", "it is encrypted, and Ansible has no vault password that fits"),
     (r"(Permission denied|No such file or directory|Is a directory)", "{}"),
@@ -31,7 +37,7 @@ CAUSES = [
     (r"[Rr]ecursive loop", "it refers to itself"),
     (r"lookup plugin '([\w.]+)'", "the lookup {} failed"),
     (r"filter plugin '([\w.]+)'", "the filter {} failed"),
-    (r"[Ss]yntax ?[Ee]rror", "it is not a valid template. If it is plain text, write !unsafe before it"),
+    (r"[Ss]yntax ?[Ee]rror", f"it is not a valid template. {PLAIN_TEXT}"),
 ]
 
 
@@ -134,6 +140,21 @@ def unevaluable(context, names, hosts=None, may_be_undefined=False):
     ]
 
 
+@pass_context
+def mistyped(context: Context, options: Mapping[str, Mapping[str, str]]) -> list[str]:
+    """Returns a sentence for each of this host's variables that is not the text or mapping that its option asks for.
+
+    `options` are those of argument_specs.yml. Ansible's own validation could quote the value.
+    """
+    sentences = []
+    for name, value in whole_values(context, list(options)).items():
+        if options[name]["type"] == "dict" and not (value is None or isinstance(value, Mapping)):
+            sentences.append(f"{name} must be a mapping.")
+        elif options[name]["type"] == "str" and value and isinstance(value, (Mapping, list)):
+            sentences.append(f"{name} must be text. Put it in quotes, or write | and then its lines.")
+    return sentences
+
+
 def abridged(hosts):
     return ", ".join(hosts[:5]) + (f" and {len(hosts) - 5} more" if len(hosts) > 5 else "")
 
@@ -145,4 +166,5 @@ class FilterModule:
             "hostmonitor_whole_values": whole_values,
             "hostmonitor_host_values": host_values,
             "hostmonitor_unevaluable": unevaluable,
+            "hostmonitor_mistyped": mistyped,
         }

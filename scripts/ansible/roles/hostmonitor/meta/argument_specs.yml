@@ -39,10 +39,6 @@ argument_specs:
           is the name of the package to install instead.
         type: str
         default: consul
-      hostmonitor_repository:
-        description: "A package repository to add for Consul, if the hosts have none that provides it: the content of a .sources
-          file for apt, or of a .repo file for dnf."
-        type: str
       hostmonitor_keys:
         description: "The file on the control node in which the first run saves all certificates, gossip keys and ACL tokens.
           Keep it: later runs need it. It is encrypted with the password in C(ANSIBLE_VAULT_PASSWORD_FILE)."
@@ -164,14 +160,6 @@ argument_specs:
       hostmonitor_events:
         description: "The program that is run for each event, followed by its arguments: the setting C(events.run)."
         type: list
-      hostmonitor_events_curl:
-        description: curl's options for the event programs C(alertmanager), C(mail) and C(webhook). If it is set, the
-          controllers get curl, and this text as /etc/hostmonitor/events.curl.
-        type: str
-      hostmonitor_events_apprise:
-        description: The URLs for the event program C(apprise), one on each line. If it is set, the controllers get Apprise, and
-          this text as /etc/hostmonitor/events.apprise.
-        type: str
       hostmonitor_config:
         description: Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives, and over
           C(hostmonitor_recommended). Set it in only one file, because Ansible does not merge it.
@@ -215,3 +203,18 @@ argument_specs:
           C(username) is C(hostmonitor), and the playbook reads C(mon_host), C(vm_users) and C(other_addresses) from the
           hosts, unless they are here."
         type: dict
+  secret-files:
+    short_description: The texts of other files that may hold secrets, which main reads
+    options:
+      hostmonitor_repository:
+        description: "A package repository to add for Consul, if the hosts have none that provides it: the content of a .sources
+          file for apt, or of a .repo file for dnf. If it has a login, only root can read that file."
+        type: str
+      hostmonitor_events_curl:
+        description: curl's options for the event programs C(alertmanager), C(mail) and C(webhook). If it is set, the
+          controllers get curl, and this text as /etc/hostmonitor/events.curl.
+        type: str
+      hostmonitor_events_apprise:
+        description: The URLs for the event program C(apprise), one on each line. If it is set, the controllers get Apprise, and
+          this text as /etc/hostmonitor/events.apprise.
+        type: str

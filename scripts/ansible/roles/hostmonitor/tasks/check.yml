@@ -23,7 +23,19 @@
     _hostmonitor_unreachable: "{{ ansible_play_hosts_all | difference(ansible_play_hosts) | sort }}"
   run_once: true
 
-# Only now, because a variable may use a host's facts.
+# Only now, because a variable may use a host's facts. Ansible's own error would quote the variable's value, or
+# its line and those above it, which may have a secret.
+- name: Check that the variables can be evaluated
+  ansible.builtin.assert:
+    that: _hostmonitor_faults | length == 0
+    fail_msg: "{{ _hostmonitor_faults | join(' ') }} Nothing was changed. If a variable is in a file of passwords, add: -e @FILE"
+    quiet: true
+  vars:
+    _hostmonitor_faults: >-
+      {{ (_hostmonitor_specs.main.options | list + _hostmonitor_specs['secret-files'].options | list) | hostmonitor_unevaluable
+      + {'_hostmonitor_has_block': 'hostmonitor_block'} | hostmonitor_unevaluable
+      + _hostmonitor_specs['secret-files'].options | hostmonitor_mistyped }}
+
 - name: Check the types of the variables
   ansible.builtin.validate_argument_spec:
     argument_spec: "{{ _hostmonitor_specs.main.options }}"
@@ -88,8 +100,7 @@
     _hostmonitor_faults: >-
       {{ {'_hostmonitor_keys_text': 'hostmonitor_keys: ' ~ _hostmonitor_path.keys_file,
       '_hostmonitor_clouds_text': _hostmonitor_clouds_label,
-      '_hostmonitor_matrix_base64': 'hostmonitor_matrix: ' ~ _hostmonitor_path.matrix,
-      '_hostmonitor_has_block': 'hostmonitor_block'} | hostmonitor_unevaluable }}
+      '_hostmonitor_matrix_base64': 'hostmonitor_matrix: ' ~ _hostmonitor_path.matrix} | hostmonitor_unevaluable }}
   run_once: true
 
 - name: Find the deployment's variables that cannot be evaluated without its tool

@@ -1,16 +1,19 @@
 # Installs Consul on all hosts. A running agent keeps its binary until the installer restarts it.
 - name: Add the package repository for Consul
-  ansible.builtin.copy:
-    content: "{{ hostmonitor_repository }}"
-    dest: "/etc/{{ 'apt/sources.list.d/consul.sources' if ansible_facts.pkg_mgr == 'apt' else 'yum.repos.d/consul.repo' }}"
-    mode: "0644"
-  when: hostmonitor_repository | length > 0
-  register: _hostmonitor_repository_now
+  ansible.builtin.import_tasks: write-secret-file.yml
+  vars:
+    _hostmonitor_file:
+      path: "/etc/{{ 'apt/sources.list.d/consul.sources' if ansible_facts.pkg_mgr == 'apt' else 'yum.repos.d/consul.repo' }}"
+      owner: root:root
+      # apt and dnf warn other users of a file that they cannot read, so only one with a login is private.
+      mode: "{{ '0600' if hostmonitor_repository | string is search('://[^/ ]*@|password *=') else '0644' }}"
+    _hostmonitor_file_text: "{{ hostmonitor_repository }}"
+  when: hostmonitor_repository is truthy
 
 - name: Update the apt cache
   ansible.builtin.apt:
     update_cache: true
-  when: ansible_facts.pkg_mgr == 'apt' and _hostmonitor_repository_now is changed
+  when: ansible_facts.pkg_mgr == 'apt' and _hostmonitor_written is changed
 
 - name: Install Consul
   ansible.builtin.package:

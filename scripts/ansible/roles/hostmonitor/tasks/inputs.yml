@@ -18,19 +18,11 @@
   changed_when: false
   check_mode: false
 
-# If clouds.yaml is invalid, the preflight checks say why.
 - name: Find the CA file in clouds.yaml
   ansible.builtin.set_fact:
-    _hostmonitor_ca_path: >-
-      {{ [_hostmonitor_cloud.cacert | default(_hostmonitor_cloud.verify) | default('')] | select('string') | select('match', '/') | join }}
-  vars:
-    _hostmonitor_cloud: >-
-      {{ (_hostmonitor_clouds_text | from_yaml).clouds[_hostmonitor_cloud_name] | default({}) }}
+    _hostmonitor_ca_path: "{{ _hostmonitor_clouds_text | hostmonitor_ca_file(_hostmonitor_cloud_name) }}"
   when: hostmonitor_clouds | default('', true) | length > 0
   run_once: true
-  no_log: true
-  register: _hostmonitor_ca_search
-  ignore_errors: true
 
 - name: Find the CA file on the hosts
   when: _hostmonitor_ca_path | default('') | length > 0

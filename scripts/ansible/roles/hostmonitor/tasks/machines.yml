@@ -1,7 +1,8 @@
 # Reads each compute host's identity, and the address of its BMC unless the inventory has it. It sets
 # `_hostmonitor_machines`, and `_hostmonitor_bmc_hosts`: the hosts that get an entry in fencing.yaml.
 
-# The task that renders fencing.yaml has `no_log`, and would fail without a cause.
+# The task that renders fencing.yaml has `no_log`, and would fail without a cause. With -vvv, ansible-core 2.15 would
+# print a traceback with the login.
 - name: Check that the variables for fencing can be evaluated
   ansible.builtin.assert:
     that: _hostmonitor_faults | length == 0
@@ -10,8 +11,9 @@
   vars:
     _hostmonitor_faults: >-
       {{ ['hostmonitor_bmc_username', 'hostmonitor_bmc_password', 'hostmonitor_bmc_defaults', 'hostmonitor_block'] | hostmonitor_unevaluable
-      + ['hostmonitor_bmc'] | hostmonitor_unevaluable(hostmonitor_computes, may_be_undefined=true) }}
-  when: _hostmonitor_has_fencing | bool
+      + ['hostmonitor_bmc'] | hostmonitor_unevaluable(hostmonitor_computes, may_be_undefined=true)
+      + _hostmonitor_specs['fencing-file'].options | hostmonitor_mistyped }}
+  when: _hostmonitor_has_fencing | bool or _hostmonitor_has_block | bool
   run_once: true
 
 - name: Find the compute hosts that have a BMC

@@ -12,9 +12,17 @@
       } 2>/dev/null | head -n 1 | grep . || exit 0
       {{ _hostmonitor_key_hashes }}
       key_hashes /etc/consul.d/*/local.json 2>/dev/null
+  no_log: true # it prints checksums of keys
   register: _hostmonitor_found
   changed_when: false
+  failed_when: false
   check_mode: false
+
+- name: Check that the search for agents has run
+  ansible.builtin.assert:
+    that: _hostmonitor_found.rc | default(1) == 0
+    fail_msg: "Cannot look for existing agents: {{ _hostmonitor_found | hostmonitor_failure }} Nothing was changed."
+    quiet: true
 
 - name: Hash the gossip keys of the keys file
   ansible.builtin.shell:

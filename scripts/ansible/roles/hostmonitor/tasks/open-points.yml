@@ -79,16 +79,14 @@
       {% for point in _hostmonitor_stopping_points %}
       {{ point }}
       {% endfor %}
-      {% if _hostmonitor_stopping_points %}
-      Nothing was changed. After you have changed a file of OpenStack, {{ _hostmonitor_apply }}. Then run this playbook again.
-      Until then, you can set hostmonitor_mode: observe, in which hostmonitor evacuates no host.
-      {%- else %}
-      Nothing was changed.
-      {%- endif %}
+      Nothing was changed.{{ ' ' ~ _hostmonitor_next_steps if _hostmonitor_stopping_points else '' }}
     quiet: true
   vars:
     _hostmonitor_stopping_points: "{{ _hostmonitor_open_points if _hostmonitor_acts | bool else [] }}"
     _hostmonitor_apply: "{{ 'run kolla-ansible reconfigure' if _hostmonitor_is_kolla | bool else 'restart its service' }}"
+    _hostmonitor_next_steps: |-
+      After you have changed a file of OpenStack, {{ _hostmonitor_apply }}. Then run this playbook again.
+      Until then, you can set hostmonitor_mode: observe, in which hostmonitor evacuates no host.
     _hostmonitor_vault_advice: >-
       hostmonitor_keys: {{ _hostmonitor_path.keys_file }} has no keys yet, and new ones cannot be encrypted, because
       ANSIBLE_VAULT_PASSWORD_FILE is not set. A vault password on the command line does not count. Run

@@ -23,7 +23,11 @@
   when: _hostmonitor_role == 'controller' and _hostmonitor_ca_text is defined
 
 - name: Install fencing.yaml
-  ansible.builtin.import_tasks: write-fencing-file.yml
+  ansible.builtin.import_tasks: write-secret-file.yml
+  vars:
+    _hostmonitor_file:
+      { path: "{{ _hostmonitor_installed_fencing }}", owner: "consul:consul", mode: "0600" }
+    _hostmonitor_file_text: "{{ _hostmonitor_fencing_text }}"
   when: _hostmonitor_role == 'controller' and _hostmonitor_fencing_text | length > 0
 
 # An existing directory may be node_exporter's own, and keeps its owner.
@@ -51,20 +55,16 @@
     mode: "0640"
   when: _hostmonitor_role == 'controller' and _hostmonitor_matrix_networks | length > 0
 
-- name: Write the curl options for events
-  ansible.builtin.copy:
-    content: "{{ hostmonitor_events_curl }}\n"
-    dest: /etc/hostmonitor/events.curl
-    group: consul
-    mode: "0640"
-  when: _hostmonitor_role == 'controller' and hostmonitor_events_curl | length > 0
-  diff: false
+- name: Install the curl options for events
+  ansible.builtin.import_tasks: write-secret-file.yml
+  vars:
+    _hostmonitor_file: { path: /etc/hostmonitor/events.curl, owner: "root:consul", mode: "0640" }
+    _hostmonitor_file_text: "{{ hostmonitor_events_curl }}\n"
+  when: _hostmonitor_role == 'controller' and hostmonitor_events_curl is truthy
 
-- name: Write Apprise's URLs for events
-  ansible.builtin.copy:
-    content: "{{ hostmonitor_events_apprise }}\n"
-    dest: /etc/hostmonitor/events.apprise
-    group: consul
-    mode: "0640"
-  when: _hostmonitor_role == 'controller' and hostmonitor_events_apprise | length > 0
-  diff: false
+- name: Install Apprise's URLs for events
+  ansible.builtin.import_tasks: write-secret-file.yml
+  vars:
+    _hostmonitor_file: { path: /etc/hostmonitor/events.apprise, owner: "root:consul", mode: "0640" }
+    _hostmonitor_file_text: "{{ hostmonitor_events_apprise }}\n"
+  when: _hostmonitor_role == 'controller' and hostmonitor_events_apprise is truthy
