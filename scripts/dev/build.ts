@@ -1,11 +1,21 @@
 /**
  * `npm run build`: writes two files to `dist/` for each executable, a bundle that needs only Node,
- * and its launcher. It adds the licence notices of the bundled packages. Files are replaced
+ * and its launcher. It adds the fence agents' wrappers, and the bundled packages' licence notices. Files are replaced
  * atomically, because a Consul agent may run them at any moment.
  */
 
 import { createHash } from 'node:crypto';
-import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import {
+	chmod,
+	cp,
+	mkdir,
+	mkdtemp,
+	readdir,
+	readFile,
+	rename,
+	rm,
+	writeFile,
+} from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { deflateSync } from 'node:zlib';
@@ -13,6 +23,7 @@ import { build, type Metafile, type Plugin, transform } from 'esbuild';
 import { readEmbeddedFiles } from '#cli/install/embedded.ts';
 import { type PageName, pageNames, readAssets } from '#cli/page/assets.ts';
 import { root } from '#cli/repository.ts';
+import { wrappersFolder } from '#core/io/fence/wrappers-folder.ts';
 import { standaloneValidators } from './build/standalone.ts';
 import { noticesText, readBundledPackages } from './build/third-party.ts';
 
@@ -25,7 +36,11 @@ async function main(): Promise<void> {
 	await mkdir(join(root, '.cache'), { recursive: true });
 	const workDir = await mkdtemp(join(root, '.cache/build-'));
 	try {
-		const files = [...(await bundle(entryPoints, workDir)), 'package.json'];
+		const files = [
+			...(await bundle(entryPoints, workDir)),
+			...(await copyWrappers(workDir)),
+			'package.json',
+		];
 		await writeFile(join(workDir, 'package.json'), '{ "type": "commonjs" }\n');
 		await publish(workDir, files);
 		// On stderr, because this line would corrupt the JSON output of `npm run demo -- --json`.
@@ -61,7 +76,7 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		write: false,
 		logLevel: 'warning',
 		logOverride: { 'empty-import-meta': 'error' },
-		plugins: [await standaloneValidators(root), pageAssets(), embeddedFiles()],
+		plugins: [await standaloneValidators(root), pageAssets(), embeddedFiles(), wrappersInDist()],
 	});
 	checkBundles(metafile);
 	const launcher = await readFile(join(root, 'scripts/dev/build/launcher.ts'), 'utf8');
@@ -105,6 +120,19 @@ function embeddedFiles(): Plugin {
 	const contents = `export const readEmbeddedFiles = () => (${JSON.stringify(readEmbeddedFiles())});`;
 	const filter = /\/install\/embedded\.ts$/;
 	return { name: 'embedded', setup: ({ onLoad }) => onLoad({ filter }, () => ({ contents })) };
+}
+
+/** Copies the scripts that fence agents run, with their modes. */
+async function copyWrappers(workDir: string): Promise<string[]> {
+	await cp(wrappersFolder, join(workDir, 'wrappers'), { recursive: true });
+	return (await readdir(wrappersFolder)).map((name) => join('wrappers', name));
+}
+
+/** Points a bundle to that copy. `module` is that of its launcher. */
+function wrappersInDist(): Plugin {
+	const contents = `export const wrappersFolder = require('node:path').join(module.path, '../wrappers');`;
+	const filter = /\/fence\/wrappers-folder\.ts$/;
+	return { name: 'wrappers', setup: ({ onLoad }) => onLoad({ filter }, () => ({ contents })) };
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Finds out whose BMC each entry of the fencing file names. No recovery waits for this. */
 
 import { readRedfishIdentity } from '#core/io/fence/redfish.ts';
-import type { FenceLimits } from '#core/io/fence/run-fence-agent.ts';
+import type { FenceLimits } from '#core/io/fence/run-in-group.ts';
 import {
 	type BmcOwners,
 	contradicts,
@@ -27,11 +27,15 @@ export function openBmcOwners(agents: FenceAgents) {
 
 	/** Returns null without an answer. */
 	async function readIdentity(host: string, agent: FenceAgent, limits: FenceLimits) {
-		const { optional = [] } = knownAgentAt(agent.agent) ?? {};
+		const { optional = [], passesSecretsTo } = knownAgentAt(agent.agent) ?? {};
 		const signal = AbortSignal.any([limits.signal, AbortSignal.timeout(limits.timeoutMs)]);
 		if (optional.includes('systems_uri')) return await readRedfishIdentity(agent, limits);
-		if (!optional.includes('target')) return { serials: [] };
-		return await readIpmiIdentity(agent, signal, (found) => ownerOf(host, found) !== null);
+		if (passesSecretsTo !== 'ipmitool') return { serials: [] };
+		return await readIpmiIdentity(
+			agent,
+			{ ...limits, signal },
+			(found) => ownerOf(host, found) !== null,
+		);
 	}
 
 	async function read(host: string, limits: FenceLimits): Promise<void> {

@@ -5,7 +5,8 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
 import { basename } from 'node:path';
-import { agentEnvironment, readLogin } from '#core/io/fence/run-fence-agent.ts';
+import { readLogin } from '#core/io/fence/login.ts';
+import { agentEnvironment, type FenceLimits } from '#core/io/fence/run-in-group.ts';
 import type { ReportedIdentity } from '#core/model/identity.ts';
 import { addressOf, type FenceAgent, optionOf } from '#core/schema/files/fence-options.ts';
 
@@ -39,11 +40,11 @@ const ipmitoolFlags = { target: '-t', auth: '-A', cipher: '-C', privlvl: '-L' };
 async function runIpmitool(
 	agent: FenceAgent,
 	target: readonly string[],
-	signal: AbortSignal,
+	limits: FenceLimits,
 ): Promise<string | null> {
-	// That key could only be passed as an argument.
+	// We pass ipmitool no such key, and a refused login may count towards a lockout.
 	if (optionOf(agent, 'hexadecimal_kg') !== undefined) return '';
-	const { user, password } = await readLogin(agent, signal);
+	const { user, password } = await readLogin(agent, limits);
 	const defaultsToLanplus = /^fence_(ilo\d|ipmilanplus)/.test(basename(agent.agent));
 	const isLanplus = /^(1|yes|on|true|)$/i.test(
 		optionOf(agent, 'lanplus') ?? `${defaultsToLanplus}`,
@@ -56,8 +57,12 @@ async function runIpmitool(
 	const env = { ...agentEnvironment, IPMI_PASSWORD: password };
 	const program = optionOf(agent, 'ipmitool_path') ?? 'ipmitool';
 	return new Promise((resolve) => {
-		execFile(program, args, { env, signal, killSignal: 'SIGKILL' }, (error, stdout, stderr) =>
-			resolve(!error || stdout || / rsp=0x/.test(stderr) ? stdout : null),
+		execFile(
+			program,
+			args,
+			{ env, signal: limits.signal, killSignal: 'SIGKILL' },
+			(error, stdout, stderr) =>
+				resolve(!error || stdout || / rsp=0x/.test(stderr) ? stdout : null),
 		);
 	});
 }
@@ -65,17 +70,17 @@ async function runIpmitool(
 /** Reads the GUID, and the serial number unless that `isEnough`. Returns null without an answer. */
 export async function readIpmiIdentity(
 	agent: FenceAgent,
-	signal: AbortSignal,
+	limits: FenceLimits,
 	isEnough: (reported: ReportedIdentity) => boolean,
 ): Promise<ReportedIdentity | null> {
 	const address = addressOf(agent);
 	if (address === null) return null;
 	const port = address.port ?? 623;
 	const run = (...command: string[]) =>
-		runIpmitool(agent, ['-H', address.host, '-p', `${port}`, ...command], signal);
+		runIpmitool(agent, ['-H', address.host, '-p', `${port}`, ...command], limits);
 	// A bridged target is another controller than the one at this address.
 	const isBridged = optionOf(agent, 'target') !== undefined;
-	const quick = isBridged ? undefined : await readGuid(address.host, port, signal);
+	const quick = isBridged ? undefined : await readGuid(address.host, port, limits.signal);
 	const uuid = quick ?? (await run('raw', '0x06', '0x37'));
 	if (uuid === null) return null;
 	if (isEnough({ uuid, serials: [] })) return { uuid, serials: [] };

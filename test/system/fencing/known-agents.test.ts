@@ -39,7 +39,8 @@ test('each agent has the options that the table names, and requires no other sel
 	const selectsNothing = /^(action|username|apikey|token|crn|region|vmtype)$/;
 	const differences = names.flatMap((name, index) => {
 		const xml = stdout.split('\0')[index] ?? '';
-		const { required, optional, guess, guessesWith } = knownAgents.get(name) ?? assert.fail(name);
+		const { required, optional, guess, guessesWith, passesSecretsTo } =
+			knownAgents.get(name) ?? assert.fail(name);
 		const selectors = [...required, ...optional];
 		const parameters = [...xml.matchAll(/<parameter name="([\w.]+)"([^>]*)>/g)];
 		const all = parameters.map(([, option]) => option);
@@ -53,6 +54,9 @@ test('each agent has the options that the table names, and requires no other sel
 			...needed.filter(
 				(option) => isUsed && !selectors.includes(option) && !selectsNothing.test(option),
 			),
+			...Object.entries({ ipmitool_path: 'ipmitool', snmpget_path: 'net-snmp' })
+				.filter(([option, receiver]) => all.includes(option) !== (passesSecretsTo === receiver))
+				.map(([option]) => option),
 			...(isUsed && !xml.includes('<action name="status"') ? ['status'] : []),
 		].map((what) => `${name}: ${what}`);
 	});

@@ -416,3 +416,27 @@ test('an unknown fence agent gets the advice to test it, and no warning', async 
 	assert.match(output, /fence_x .*hostmonitor fence --test/);
 	assert.doesNotMatch(output, /^warnings/m);
 });
+
+test('validate names each option whose secret must be passed as an argument, and not its value (I7)', async () => {
+	const entries = [
+		'n1: { options: { ip: b1, hexadecimal_kg: 5ec00e70 } }',
+		'n2: { options: { ip: b2, hexadecimal_kg: 5ec0de70, use_sudo: true } }',
+		'n3: { options: { ip: b3, hexadecimal_kg: 5ec0007e } }',
+		'n4: { options: { ip: b4, use_sudo: true } }',
+		'n5: { agent: fence_vmware, options: { ip: b5, plug: n5 } }',
+	];
+	const defaults = `{ agent: fence_ipmilan, options: { password: ${secret.slice(0, 20)} } }`;
+	const output = await validateWithFencing(
+		`defaults: ${defaults}\nhosts: { ${entries.join(', ')} }\n`,
+	);
+	const warnings = [
+		...output.matchAll(
+			/secret of (.*) in the process list: the option (\w+).*(use_sudo|00|helper)/g,
+		),
+	];
+	assert.deepEqual(
+		warnings.map((warning) => warning.slice(1).join(' ')),
+		['n2 hexadecimal_kg use_sudo', 'n3 hexadecimal_kg 00', 'n5 password helper'],
+	);
+	assert.doesNotMatch(output, /5ec0/);
+});

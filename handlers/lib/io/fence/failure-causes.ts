@@ -28,7 +28,7 @@ const causesByText: readonly (readonly [text: RegExp, cause: string])[] = [
 		"a Python module is missing. Install the packages that the agent's package recommends",
 	],
 	[
-		/pmitool not found|Unable to run |Cannot run command/,
+		/pmitool not found|Unable to run |Cannot run command|Returned 127: /,
 		'a program that it needs is missing, such as ipmitool or snmpget. Install that',
 	],
 	[

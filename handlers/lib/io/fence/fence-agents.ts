@@ -23,7 +23,8 @@ import { loadFencing } from '../config/load-config.ts';
 import type { DeviceLocks } from './device-queue.ts';
 import { type Fence, type Outlet, powerControl } from './power-control.ts';
 import { withSystemOfHost } from './redfish.ts';
-import { type FenceLimits, readStatus, switchPower } from './run-fence-agent.ts';
+import { readStatus, switchPower } from './run-fence-agent.ts';
+import type { FenceLimits } from './run-in-group.ts';
 
 const lookupTimeoutMs = 1000;
 

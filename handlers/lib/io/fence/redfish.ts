@@ -17,7 +17,8 @@ import { valueAt } from '../../schema/validate.ts';
 import { certificateFaultOf } from '../http/connection.ts';
 import { HttpError, request } from '../http/http.ts';
 import { fenceCauses } from './failure-causes.ts';
-import { type FenceLimits, readLogin } from './run-fence-agent.ts';
+import { readLogin } from './login.ts';
+import type { FenceLimits } from './run-in-group.ts';
 
 interface RedfishSystem extends ReportedIdentity {
 	readonly uri: string;
@@ -51,7 +52,7 @@ async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: Fe
 	const signal = AbortSignal.any([aborted, AbortSignal.timeout(Math.ceil(timeoutMs))]);
 	const address = addressTextOf(agent) ?? '';
 	const port = address.split(':').length === 2 ? '' : `:${optionOf(agent, 'ipport') ?? 443}`;
-	const { user, password } = await readLogin(agent, signal);
+	const { user, password } = await readLogin(agent, { timeoutMs, signal });
 	const headers = {
 		Accept: 'application/json',
 		'OData-Version': '4.0',

@@ -1,6 +1,6 @@
 /**
  * The agents of fence-agents 4.12, from their metadata and source: which options select the host,
- * and whether `off` can be a guess. `test/system/fencing/known-agents.test.ts` compares it with the metadata.
+ * whether `off` can be a guess, and where secrets go. `test/system/fencing/known-agents.test.ts` compares it with the metadata.
  */
 
 import { basename } from 'node:path';
@@ -12,7 +12,11 @@ export interface KnownAgent {
 	/** Why its `off` is no reading of the power. With `guessesWith`, only if that `name=value` is set. */
 	readonly guess?: string;
 	readonly guessesWith?: RegExp;
+	/** The program in whose arguments it puts its secrets, where every local user could read them. */
+	readonly passesSecretsTo?: SecretsReceiver | undefined;
 }
+
+type SecretsReceiver = 'ipmitool' | 'net-snmp' | 'its helper';
 
 type Guess = Pick<KnownAgent, 'guess' | 'guessesWith'>;
 const missingIsOff = 'reports off for a machine that it does not find';
@@ -60,11 +64,20 @@ const rows: readonly (readonly [agents: string, selectors: string, guess?: Guess
 	['ack_manual compute evacuate heuristics_ping kdump mpath scsi', '', noPower],
 ];
 
+const secretsReceivers: readonly (readonly [agents: RegExp, receiver: SecretsReceiver])[] = [
+	[/^(ipmilan|ipmilanplus|idrac|ilo[345]|imm)$/, 'ipmitool'],
+	[/_snmp$|^(cisco_mds|emerson|ibmblade|ifmib|intelmodular|ipdu|lindypdu)$/, 'net-snmp'],
+	[/^vmware$/, 'its helper'],
+];
+
 export const knownAgents: ReadonlyMap<string, KnownAgent> = new Map(
 	rows.flatMap(([agents, selectors, guess]) => {
 		const required = selectors.match(/\w+(?= |$)/g) ?? [];
 		const known = { required, optional: selectors.match(/\w+(?=\?)/g) ?? [], ...guess };
-		return agents.split(' ').map((name) => [`fence_${name}`, known] as const);
+		return agents.split(' ').map((name) => {
+			const [, passesSecretsTo] = secretsReceivers.find(([names]) => names.test(name)) ?? [];
+			return [`fence_${name}`, { ...known, passesSecretsTo }] as const;
+		});
 	}),
 );
 
