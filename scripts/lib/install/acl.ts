@@ -20,6 +20,12 @@ operator = "read"`;
 export const hubReadOnlyRules = (kvPrefix: string) => `${readOnlyRules}
 key_prefix "${kvPrefix}/networks/" { policy = "read" }`;
 
+/**
+ * For the agents' default token, which every compute host has: the output of our checks names other
+ * hosts' VMs. A denial overrides a token's other policies, so this is only for a token that we create.
+ */
+export const hiddenChecksRules = 'service "hostmonitor" { policy = "deny" }';
+
 /** Allows registering a host's reach checks. */
 const reachCheckRules = `service "${reachService}" { policy = "write" }`;
 
@@ -103,9 +109,11 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 			'',
 			"# Once: the agents' default token. Any local process can use it, so it is read-only.",
 			policy('hostmonitor-read', isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules),
-			'consul acl token create -description "agents default" -policy-name hostmonitor-read',
+			"# Compute hosts have this token too, and hostmonitor's checks name other hosts' VMs.",
+			policy('hostmonitor-hide-checks', hiddenChecksRules),
+			'consul acl token create -description "agents default" -policy-name hostmonitor-read -policy-name hostmonitor-hide-checks',
 			'# Only in a new cluster, run on each host: consul acl set-agent-token default SECRET',
-			"# In an existing cluster, add the policy to the default token of the controllers' agents instead:",
+			"# In an existing cluster, add only hostmonitor-read to the default token of the controllers' agents instead:",
 			`#   consul acl token update -id ACCESSOR -policy-name hostmonitor-read ${keepExistingRights}`,
 			'# Compare `consul acl token read -id ACCESSOR` before and after that. Consul 1.15 and later warn that these',
 			'# options are deprecated, and from 1.17 the update may drop templated policies, which you must then add again.',

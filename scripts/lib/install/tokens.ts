@@ -16,6 +16,7 @@ import type { Arguments, Options } from '../cli/options.ts';
 import {
 	agentRules,
 	controllerRules,
+	hiddenChecksRules,
 	hubReadOnlyRules,
 	readOnlyRules,
 	serviceRules,
@@ -40,7 +41,7 @@ function tokenSpecsFor(
 	return [
 		{
 			purpose: tokenPurposes.agentDefault,
-			rules: isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules,
+			rules: `${isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules}\n${hiddenChecksRules}`,
 		},
 		{ purpose: tokenPurposes.service, rules: serviceRules },
 		...hosts.map((host) => ({ purpose: tokenPurposes.agent(host), rules: agentRules(host) })),
