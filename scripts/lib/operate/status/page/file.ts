@@ -7,8 +7,11 @@ import { replaceFile } from '#core/io/local-files.ts';
 import type { PageCloud } from './content.ts';
 import { statusPageOf } from './html.ts';
 
-/** A web server runs as another user, and a hardened controller has `umask 077`. */
-const newFileMode = 0o644;
+/**
+ * The page names VMs and operators, so other local users may not read it. A web server reads it through
+ * the group, also on a hardened controller with `umask 077`.
+ */
+const newFileMode = 0o640;
 
 /**
  * Replaces the file atomically, so that a web server never sends half a page. An existing file
