@@ -112,7 +112,9 @@ export function isLockOfMasakari(log: ActionLog, outageAt: EpochMs): boolean {
 	const isForMove = ({ name }: VmAction, i: number) =>
 		name === 'evacuate' && follows(log, i, 'lock', lockToMoveMs);
 	// Masakari's engine may have been killed after the lock, and before it asked for the evacuation.
-	const isByStranger = lock.user !== log.at(-1)?.user && (lock.at ?? 0) >= outageAt;
+	// Nova sends only the newest 1,000 actions. Without the creation, the lock may be the owner's.
+	const creation = log.findLast(({ name }) => name === 'create');
+	const isByStranger = !!creation && lock.user !== creation.user && (lock.at ?? 0) >= outageAt;
 	return log.slice(0, index).some(isForMove) || isByStranger;
 }
 

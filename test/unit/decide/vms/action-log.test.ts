@@ -55,6 +55,10 @@ for (const [log, isLastMove, isLastLock] of [
 	[`| ${byMasakari}! ha:unlock ann:lock bob:evacuate`, false, false],
 	['| ha:lock bob:evacuate', false, true],
 	['bob:lock | bob:evacuate', false, false],
+	['ann:create | ha:lock', false, true],
+	['ann:create | ann:lock', false, false],
+	// The creation is on a later page of the log.
+	['bob:reboot | ann:lock', false, false],
 ] as const) {
 	test(`after "${log}", Masakari has sent the last move: ${isLastMove}, and the last lock: ${isLastLock}`, () => {
 		assert.equal(hasMasakariEvacuated(logOf(log), 1), isLastMove);
