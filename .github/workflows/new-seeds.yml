@@ -31,7 +31,7 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Play
         env:
           SEED: ${{ inputs.seed }}
@@ -44,7 +44,7 @@ jobs:
         run: sed 's/^/    /' played.log >>"$GITHUB_STEP_SUMMARY"
       - name: Keep the shrunk stories
         if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: stories-${{ strategy.job-index }}
           path: .cache/search

@@ -24,8 +24,8 @@ jobs:
     outputs:
       commands: ${{ steps.plan.outputs.commands }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
       - id: plan
@@ -55,11 +55,11 @@ jobs:
       image: node:24-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The rolling upgrade builds earlier releases from the history.
           fetch-depth: 0
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version: stable
           cache: false
@@ -67,7 +67,7 @@ jobs:
         run: git config --global --add safe.directory '*'
       - run: ${{ matrix.command }}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ strategy.job-index }}
           path: .cache/logs
@@ -82,7 +82,7 @@ jobs:
       image: node:24-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - name: Trust the checkout, which belongs to the runner's user
@@ -94,7 +94,7 @@ jobs:
           echo "CONSUL_BIN=$binary" >>"$GITHUB_ENV"
       - run: npm test -- consul
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-newest-consul
           path: .cache/logs
