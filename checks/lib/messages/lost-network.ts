@@ -1,6 +1,6 @@
 /** The messages about a running host that has lost a network, and about VMs that were evacuated to such a host. */
 
-import { fixes, lostNetworksText, nameListText, shorten } from '#core/messages/text.ts';
+import { fixes, lostNetworksText, vmNamesText } from '#core/messages/text.ts';
 import type { Situation, UnservedVm } from '../model/finding.ts';
 import type { HostFindingFacts } from '../model/finding-facts.ts';
 import { leftAloneText, repairStep, sentences, sparesVms, type Wording } from './parts.ts';
@@ -15,10 +15,9 @@ const causeTexts: Readonly<Record<UnservedVm['cause'], string>> = {
 export function unservedVmsText(vms: readonly UnservedVm[] = []): string {
 	const labelOf = ({ source, destination, cause }: UnservedVm) =>
 		`Evacuated from ${source} to ${destination}, which ${causeTexts[cause]}`;
-	const namesUnder = (label: string) =>
-		vms.flatMap((vm) => (labelOf(vm) === label ? shorten(vm.name, 60) : []));
+	const namesUnder = (label: string) => vms.flatMap((vm) => (labelOf(vm) === label ? vm.name : []));
 	return [...new Set(vms.map(labelOf))]
-		.map((label) => `${label}: ${nameListText(namesUnder(label))}.`)
+		.map((label) => `${label}: ${vmNamesText(namesUnder(label))}.`)
 		.join(' ');
 }
 

@@ -1,14 +1,16 @@
 /** The message template for VMs that may have a second guest, or that a replayed request has spoiled. */
 
 import { startsGuest } from '#core/decide/vms/old-requests.ts';
-import { fixes, nameListText, shellQuote } from '#core/messages/text.ts';
+import { fixes, nameListText, shellQuote, vmNameText } from '#core/messages/text.ts';
 import type { StrayGuest } from '#core/model/vm-list.ts';
 import type { HostFindingFacts } from '../model/finding-facts.ts';
 import { sentences, type Templates, vmsText, type Wording } from './parts.ts';
 
 const namesText = (strays: readonly StrayGuest[]): string =>
 	nameListText(
-		strays.map(({ name, id, action }) => `${name} (${id})${action ? `: ${action}` : ''}`),
+		strays.map(
+			({ name, id, action }) => `${vmNameText(name)} (${id})${action ? `: ${action}` : ''}`,
+		),
 	);
 
 function strayGuestsWording({
@@ -60,7 +62,7 @@ function strayGuestsWording({
 			? `Evacuations from ${name} have overlapped: ${vmsText(strays.length, 'may be running twice')}`
 			: `An evacuation from ${name} failed halfway: ${vmsText(strays.length, 'may have a stray guest')}`,
 		evidence: nameListText(
-			strays.map((vm) => `${vm.name} (${vm.id}) went to ${vm.hosts.join(' and ')}`),
+			strays.map((vm) => `${vmNameText(vm.name)} (${vm.id}) went to ${vm.hosts.join(' and ')}`),
 		),
 		...wording,
 		...(places.length === 1 &&

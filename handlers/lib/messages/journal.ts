@@ -3,7 +3,7 @@
 import { codeOfGate, type ShownHold } from '../model/hold.ts';
 import type { HeldOutage } from '../model/incident.ts';
 import { causesText } from './hold-causes.ts';
-import { networksText } from './text.ts';
+import { networksText, vmNameText } from './text.ts';
 
 /**
  * One change of a host's state or of a network's readability. The kind `released` says that no gate
@@ -41,7 +41,9 @@ export function changeText(change: Change): string {
 
 export const journalTexts = {
 	startingVm: (vm: string, isAccepted: boolean) =>
-		isAccepted ? `starting the VM ${vm}` : `Nova has not started the VM ${vm}`,
+		isAccepted
+			? `starting the VM ${vmNameText(vm)}`
+			: `Nova has not started the VM ${vmNameText(vm)}`,
 	poweringOff: (name: string) => `powering ${name} off`,
 	returnedEarly: (name: string) => `${name} is running again before its evacuation has ended`,
 	poweringOffAgain: (name: string) => `powering ${name} off again, until its evacuation has ended`,

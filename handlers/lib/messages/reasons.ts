@@ -5,7 +5,15 @@
  */
 
 import type { SegmentHost } from '../model/openstack.ts';
-import { countText, fixes, nameListText, networksText, shellQuote } from './text.ts';
+import {
+	countText,
+	fixes,
+	nameListText,
+	networksText,
+	shellQuote,
+	vmFaultText,
+	vmNameText,
+} from './text.ts';
 
 const baselineUnknownText =
 	'it is unknown whether an operator had disabled it before its evacuation';
@@ -87,10 +95,12 @@ export const reasons = {
 	// Masakari and Nova
 	noNotification: (answer: string) => `the response contains no valid notification: ${answer}`,
 	recentHeartbeat: 'its last heartbeat to Nova is too recent',
-	vmSkipped: (vm: string) => `${vm} (not moved)`,
-	vmStoppedByMasakari: (vm: string) => `${vm} (Masakari has moved it, and then stopped it)`,
+	vmSkipped: (vm: string) => `${vmNameText(vm)} (not moved)`,
+	vmStoppedByMasakari: (vm: string) =>
+		`${vmNameText(vm)} (Masakari has moved it, and then stopped it)`,
 	vmRefused: (destination: string) => `${destination} has refused it for lack of a resource`,
-	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova gives no reason'})`,
+	vmFailed: (vm: string, fault: string | null) =>
+		`${vmNameText(vm)} (${vmFaultText(fault ?? 'Nova gives no reason')})`,
 
 	// Powering off a fenced host that runs again during its evacuation
 	neverProvenOff: 'it was evacuated without being powered off',

@@ -58,6 +58,29 @@ export function shortenMessage(message: Message, maxLength: number): string {
 	return `${head} ${tail}`;
 }
 
+/** Text between quotes that it cannot close, nor seem to close with a look-alike. */
+const inQuotes = (text: string): string =>
+	`"${text.replace(/["\\]|(?!')[\p{Quotation_Mark}ʺ˝ˮ״″‶〃]/gu, '\\$&')}"`;
+
+/**
+ * Returns a VM's name for a message. Any tenant chooses that name, and could make it read as our
+ * advice. So a name stands bare only if it is one plain word.
+ */
+export function vmNameText(name: string, maxLength = 60): string {
+	const line = shorten(name, maxLength);
+	return /^[\p{L}\p{M}\p{N}_.@+…-]*$/u.test(line) ? line : inQuotes(line);
+}
+
+export const vmNamesText = (names: readonly string[]): string =>
+	nameListText(names.map((name) => vmNameText(name)));
+
+/**
+ * Returns Nova's error about a VM, for the parentheses after its name. Nova's errors repeat what tenants
+ * have chosen, so an error gets quotes if it could end those parentheses, or pass for a step.
+ */
+export const vmFaultText = (fault: string): string =>
+	/[:()（）]|hostmonitor/i.test(fault) ? inQuotes(fault) : fault;
+
 /** `1 VM`, `2 VMs` */
 export const countText = (count: number, singular: string, plural = `${singular}s`): string =>
 	`${count} ${count === 1 ? singular : plural}`;

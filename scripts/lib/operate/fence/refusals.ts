@@ -9,6 +9,7 @@ import {
 	nameListText,
 	overrideText,
 	shellQuote,
+	vmNamesText,
 } from '#core/messages/text.ts';
 import type { ComputeService, Vm } from '#core/model/openstack.ts';
 import type { PowerReading } from '#core/model/power.ts';
@@ -58,7 +59,7 @@ function* novaRefusals({ nova }: TestFacts): Generator<string> {
 	if (service.isEnabled)
 		yield `it is enabled in Nova, and may get VMs. Run: openstack compute service set --disable ${shellQuote(service.host)} nova-compute`;
 	if (vms.length > 0)
-		yield `it has ${countText(vms.length, 'VM')}: ${nameListText(vms.map(({ name }) => name))}. Migrate all VMs first`;
+		yield `it has ${countText(vms.length, 'VM')}: ${vmNamesText(vms.map(({ name }) => name))}. Migrate all VMs first`;
 }
 
 /**

@@ -11,7 +11,7 @@ import { destinationsOf, openEvacuationsOf } from '#core/decide/vms/evacuations.
 import type { Obstacle } from '#core/decide/vms/restart.ts';
 import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
-import { capitalize, countText, fixes } from '#core/messages/text.ts';
+import { capitalize, countText, fixes, vmFaultText } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { type Output, table } from '../../cli/output.ts';
 import {
@@ -158,7 +158,7 @@ export function downCauseText(cause: DownCause, id: string, hostName: string): s
 		case 'has-task':
 			return `Nova refuses because of its task. To end that, ${resetText(id)}`;
 		case 'fault':
-			return `${printable(cause.fault).replace(/\.?$/, '.')} Mend that, and run this command again.`;
+			return `${vmFaultText(printable(cause.fault)).replace(/\.?$/, '.')} Mend that, and run this command again.`;
 		case 'destination-down':
 			return deadDestinationText(cause.host);
 		case 'not-moved':

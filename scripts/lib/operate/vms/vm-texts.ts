@@ -3,7 +3,7 @@
 import type { DownVm, HostVms } from '#checks/restart/down-vms.ts';
 import { masakariStateOf } from '#checks/restart/masakari-work.ts';
 import type { MasakariProgress } from '#core/decide/vms/restart.ts';
-import { fixes, shorten } from '#core/messages/text.ts';
+import { fixes, shorten, vmFaultText, vmNameText } from '#core/messages/text.ts';
 import type { Vm } from '#core/model/openstack.ts';
 import {
 	isHitByFailure,
@@ -22,13 +22,13 @@ export type VmNamer = (vm: NamedVm) => string;
 
 /** Returns how to print the VMs of these hosts. A name that is cut, or that two of them have, gets the id. */
 export function vmNamerFor(hosts: readonly HostVms[]): VmNamer {
-	const shortNameOf = ({ name }: NamedVm) => printable(name, 40);
+	const shortNameOf = ({ name }: NamedVm) => vmNameText(name, 40);
 	const idsByName = new Map<string, Set<string>>();
 	for (const vm of hosts.flatMap(({ list }) => [...(list.vms ?? []), ...(list.paused ?? [])]))
 		idsByName.set(shortNameOf(vm), (idsByName.get(shortNameOf(vm)) ?? new Set()).add(vm.id));
 	return (vm) => {
 		const name = shortNameOf(vm);
-		const isClear = name !== '' && !name.endsWith('…') && (idsByName.get(name)?.size ?? 1) === 1;
+		const isClear = name !== '' && !/…"?$/.test(name) && (idsByName.get(name)?.size ?? 1) === 1;
 		return isClear ? name : `${name} (${vm.id})`.trim();
 	};
 }
@@ -64,7 +64,8 @@ const leftTexts: Readonly<Record<MasakariProgress, string>> = {
 	lost: "Masakari's recovery has stalled",
 };
 
-const errorText = ({ fault }: ListedVm) => `in ERROR${fault ? `: ${printable(fault)}` : ''}`;
+const errorText = ({ fault }: ListedVm) =>
+	`in ERROR${fault ? `: ${vmFaultText(printable(fault))}` : ''}`;
 
 function leftText({ vm, of }: DownVm, world: World): string {
 	const { facts, list } = of;
