@@ -60,7 +60,7 @@ export function shortenMessage(message: Message, maxLength: number): string {
 
 /** Text between quotes that it cannot close, nor seem to close with a look-alike. */
 const inQuotes = (text: string): string =>
-	`"${text.replace(/["\\]|(?!')[\p{Quotation_Mark}ʺ˝ˮ״″‶〃]/gu, '\\$&')}"`;
+	`"${text.replace(/\\(?!u)|(?!')[\p{Quotation_Mark}ʺ˝ˮ״″‶〃]/gu, '\\$&')}"`;
 
 /**
  * Returns a VM's name for a message. Any tenant chooses that name, and could make it read as our
@@ -68,7 +68,9 @@ const inQuotes = (text: string): string =>
  */
 export function vmNameText(name: string, maxLength = 60): string {
 	const line = shorten(name, maxLength);
-	return /^[\p{L}\p{M}\p{N}_.@+…-]*$/u.test(line) ? line : inQuotes(line);
+	// Some letters look like a space.
+	const isPlainWord = /^[\p{L}\p{M}\p{N}\\_.@+…-]*$/u.test(line) && !/\p{DI}/u.test(line);
+	return isPlainWord ? line : inQuotes(line);
 }
 
 export const vmNamesText = (names: readonly string[]): string =>

@@ -75,7 +75,7 @@ test('a VM name cannot inject line breaks or control codes', () => {
 	const cloud = cloudOf([], [vm('a', 1, { name: 'Bücher\n\u001b[2J\u202ex' })]);
 	assert.match(
 		plainText(placementsOutput('n1', readingOf(cloud), 'shared')),
-		/^ {2}Bücher \[2J\\u202ex {2}a {2}capacity: /m,
+		/^ {2}"Bücher \[2J\\u202ex" {2}a {2}capacity: /m,
 	);
 });
 

@@ -13,6 +13,7 @@ for (const [given, shown] of [
 	['web-1.example_org', 'web-1.example_org'],
 	['数据库', '数据库'],
 	["Ann's server", `"Ann's server"`],
+	['now\u3164run', '"now\u3164run"'],
 	['Next:', '"Next:"'],
 	['a"\nNext\\', '"a\\" Next\\\\"'],
 	['a” b', '"a\\” b"'],
@@ -29,7 +30,13 @@ const failed = (why: string) => ({
 	...reported,
 	vms: { total: 1, running: 0, failed: 1, why: [why] },
 });
-const unserved = { name, source: 'n2', destination: 'n1', cause: 'lost-network' } as const;
+const unserved = {
+	name,
+	source: 'n2',
+	destination: 'n1',
+	cause: 'lost-network',
+	isSinceArrival: true,
+} as const;
 
 for (const [subject, found] of Object.entries({
 	'a stray guest': finding('evacuated-twice', 2, { ...host, overlaps: [vm] }),
@@ -51,7 +58,7 @@ for (const [subject, found] of Object.entries({
 		2,
 		failed(reasons.vmFailed('db', `No image x) ${name}`)),
 	),
-	'an unmarked VM': finding('recovery-failed', 2, {
+	'an unmarked VM': finding('host-reported', 2, {
 		...reported,
 		status: 'finished',
 		vms: { total: 1, running: 0, failed: 0, why: [] },
