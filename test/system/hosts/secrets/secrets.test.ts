@@ -68,7 +68,7 @@ async function runPlaybook(title: string, args: readonly string[], options = {})
 	const common = ['-i', inFolder('inventory.yml'), '-vvv', '--diff', 'hostmonitor.yml'];
 	const { failed, all } = await ansible(['ansible-playbook', ...common, ...args], options);
 	playbookOutputs.set(title, all);
-	return { failed, end: all.slice(-8000) };
+	return { failed, error: /^(fatal: |\[ERROR\]).*/ms.exec(all)?.[0].slice(0, 12_000) ?? all.slice(-8000) };
 }
 
 async function readKeysFile(): Promise<string> {
@@ -79,11 +79,11 @@ async function readKeysFile(): Promise<string> {
 
 async function install(): Promise<void> {
 	const mistaken = await runPlaybook('a mistake', ['-e', `@${inFolder('unevaluable.yml')}`]);
-	assert.ok(mistaken.failed, mistaken.end);
+	assert.ok(mistaken.failed, mistaken.error);
 	// Whether the playbook refuses this run or not, it must leave no readable key behind.
 	await runPlaybook('no vault password', [], { hasVaultPassword: false });
 	const first = await runPlaybook('the installation', []);
-	assert.ok(!first.failed, first.end);
+	assert.ok(!first.failed, first.error);
 	await hosts.sh('h1', 'hostmonitor events --test');
 	await untilLogged('apprise');
 
@@ -95,7 +95,7 @@ async function install(): Promise<void> {
 		'/etc/hostmonitor/events.curl',
 	];
 	const second = await runPlaybook('a change', ['-e', JSON.stringify({ hostmonitor_events })]);
-	assert.ok(!second.failed, second.end);
+	assert.ok(!second.failed, second.error);
 }
 
 const readChecks = () => askConsul(hosts, 'h1', '/v1/health/state/any', secrets['managementToken']);
