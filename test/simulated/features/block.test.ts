@@ -202,6 +202,17 @@ test('nothing is blocked while Ceph has a client at an unknown address', async (
 	await assertNeverBlocked(sandbox);
 });
 
+test("a client's host that Consul has, but KV not yet, is no unknown address for validate", async () => {
+	const sandbox = createCephSandbox('up/up/up');
+	sandbox.hosts = { ...sandbox.hosts, joined: 'up/up/up' };
+	sandbox.cluster.clients.push('joined');
+	const { reads } = await observe(sandbox.open());
+	const validate = () => checkCeph('storage', { ...sandbox.open(), ceph: sandbox.ceph, reads });
+	assert.deepEqual((await validate()).findings, []);
+	sandbox.cluster.clients.push('router');
+	assert.equal((await validate()).findings[0]?.code, 'block-unsafe');
+});
+
 test('nothing is blocked if Ceph had a client at an unknown address when the host was last up', async () => {
 	const sandbox = createCephSandbox('up/up/up');
 	sandbox.cluster.clients.push('second-address');
