@@ -68,7 +68,10 @@ async function runPlaybook(title: string, args: readonly string[], options = {})
 	const common = ['-i', inFolder('inventory.yml'), '-vvv', '--diff', 'hostmonitor.yml'];
 	const { failed, all } = await ansible(['ansible-playbook', ...common, ...args], options);
 	playbookOutputs.set(title, all);
-	return { failed, error: /^(fatal: |\[ERROR\]).*/ms.exec(all)?.[0].slice(0, 12_000) ?? all.slice(-8000) };
+	return {
+		failed,
+		error: /^(fatal: |\[ERROR\]).*/ms.exec(all)?.[0].slice(0, 12_000) ?? all.slice(-8000),
+	};
 }
 
 async function readKeysFile(): Promise<string> {
