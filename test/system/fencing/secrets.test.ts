@@ -28,7 +28,7 @@ function openRecordedFence(t: TestContext, agent: string, optionsIn: (dir: strin
 	writeScript(agent, `tee -a ${record} | ${join(fencingToolsDir, agent)}`);
 	for (const tool of ['ipmitool', 'snmpget', 'snmpset', 'snmpwalk'])
 		writeScript(tool, `echo ${tool} "$@" >>${record}; exec ${join(fencingToolsDir, tool)} "$@"`);
-	writeScript('without-environment', `exec env -i ${join(dir, 'ipmitool')} "$@"`);
+	writeScript('without-environment', `exec env -i sh -c "${join(dir, 'ipmitool')} $*"`);
 	writeScript('without-stdin', `exec ${join(dir, 'ipmitool')} "$@" </dev/null`);
 	writeFileSync(join(dir, 'password'), `${password}\n`);
 	writeFileSync(join(dir, 'privacy'), `${privacyPassword}\n`);
@@ -59,7 +59,7 @@ describe('fence_ipmilan', () => {
 			'password-script': `cat ${dir}/password`,
 		}),
 		use_sudo: () => ({ password, use_sudo: true, sudo_path: "env -i 'A=b c'" }),
-		'a wrapper that drops the environment': (dir) => ({
+		'a wrapper that drops the environment and empty words, as ssh does': (dir) => ({
 			password,
 			ipmitool_path: join(dir, 'without-environment'),
 		}),

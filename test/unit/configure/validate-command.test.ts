@@ -424,6 +424,7 @@ test('validate names each option whose secret must be passed as an argument, and
 		'n3: { options: { ip: b3, hexadecimal_kg: 5ec0007e } }',
 		'n4: { options: { ip: b4, use_sudo: true } }',
 		'n5: { agent: fence_vmware, options: { ip: b5, plug: n5 } }',
+		'n6: { agent: fence_apc_snmp, options: { ip: b6, plug: 6, snmpset_path: sudo snmpset } }',
 	];
 	const defaults = `{ agent: fence_ipmilan, options: { password: ${secret.slice(0, 20)} } }`;
 	const output = await validateWithFencing(
@@ -431,12 +432,17 @@ test('validate names each option whose secret must be passed as an argument, and
 	);
 	const warnings = [
 		...output.matchAll(
-			/secret of (.*) in the process list: the option (\w+).*(use_sudo|00|helper)/g,
+			/secret of (.*) in the process list: the option (\w+).*(use_sudo|00|helper|Remove sudo)/g,
 		),
 	];
 	assert.deepEqual(
 		warnings.map((warning) => warning.slice(1).join(' ')),
-		['n2 hexadecimal_kg use_sudo', 'n3 hexadecimal_kg 00', 'n5 password helper'],
+		[
+			'n2 hexadecimal_kg use_sudo',
+			'n3 hexadecimal_kg 00',
+			'n5 password helper',
+			'n6 snmpset_path Remove sudo',
+		],
 	);
 	assert.doesNotMatch(output, /5ec0/);
 });

@@ -7,7 +7,12 @@
  */
 
 import { existsSync } from 'node:fs';
-import { type FenceAgent, kgKeyOf, optionOf } from '../../schema/files/fence-options.ts';
+import {
+	type FenceAgent,
+	kgKeyOf,
+	optionOf,
+	snmpPathWithSudoOf,
+} from '../../schema/files/fence-options.ts';
 import { knownAgentAt } from '../../schema/files/known-agents.ts';
 import { lastOptionOf, optionsWithout, passwordOptions } from './login.ts';
 import type { Program } from './run-in-group.ts';
@@ -62,7 +67,7 @@ function forSnmp(agent: FenceAgent): AgentInput {
 		const value = lastOptionOf(agent, secret.options);
 		return value ? [{ ...secret, value }] : [];
 	});
-	if (secrets.length === 0) return { options: agent.options };
+	if (secrets.length === 0 || snmpPathWithSudoOf(agent)) return { options: agent.options };
 	const paths = ['snmpget', 'snmpset', 'snmpwalk'].map((tool) => [
 		`${tool}_path`,
 		`./net-snmp ${optionOf(agent, `${tool}_path`) ?? tool}`,
