@@ -21,8 +21,9 @@ export const hubReadOnlyRules = (kvPrefix: string) => `${readOnlyRules}
 key_prefix "${kvPrefix}/networks/" { policy = "read" }`;
 
 /**
- * For the agents' default token, which every compute host has: the output of our checks names other
- * hosts' VMs. A denial overrides a token's other policies, so this is only for a token that we create.
+ * For the tokens that a compute host has, because the output of our checks names other hosts' VMs. Its
+ * agent's own token needs this too: a transaction reads a check without the right to read its node.
+ * A denial overrides a token's other policies, so this is only for a token that we create.
  */
 export const hiddenChecksRules = 'service "hostmonitor" { policy = "deny" }';
 
@@ -77,11 +78,11 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 		const policy = (name: string, rules: string) =>
 			`consul acl policy create -name ${name} -rules - <<'RULES'\n${rules}\nRULES`;
 		// Consul allows no dot in a policy name or in a node identity.
-		const perNodeCommands = (purpose: string, rules: string) => {
+		const perNodeCommands = (purpose: string, rules: string, furtherOptions = '') => {
 			const name = `"${purpose}-$(echo "$NODE" | tr . -)"`;
 			return [
 				policy(name, rules).replace("<<'RULES'", '<<RULES'),
-				`consul acl token create -description "${purpose} of $NODE" -policy-name ${name}`,
+				`consul acl token create -description "${purpose} of $NODE" -policy-name ${name}${furtherOptions}`,
 			];
 		};
 		const controller = [
@@ -119,7 +120,8 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 			'# options are deprecated, and from 1.17 the update may drop templated policies, which you must then add again.',
 			'',
 			'# For each host, with NODE set to its node name. Skip this block in an existing cluster.',
-			...perNodeCommands('agent', agentRules('$NODE')),
+			'# For a controller, leave out hostmonitor-hide-checks, because its agent keeps those checks up to date.',
+			...perNodeCommands('agent', agentRules('$NODE'), ' -policy-name hostmonitor-hide-checks'),
 			'# Only in a new cluster, run on that host: consul acl set-agent-token agent SECRET',
 			'',
 			...controller,

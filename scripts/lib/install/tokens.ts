@@ -31,20 +31,31 @@ interface TokenSpec {
 	readonly rules: string;
 }
 
+type AclRows = ReturnType<typeof parseAclRows>;
+
+const policyNameOf = (purpose: string) => `hostmonitor-${purpose.replaceAll(/[^\w-]/g, '-')}`;
+
 function tokenSpecsFor(
 	role: Role,
 	hosts: readonly string[],
 	kvPrefix: string,
-	{ isHub }: { readonly isHub: boolean },
+	{ isHub, policies }: { readonly isHub: boolean; readonly policies: AclRows },
 ): TokenSpec[] {
 	const controllers = role === 'controller' ? hosts : [];
+	// A controller may also be named as a compute host. Its agent has to see the checks that it runs.
+	const isController = (host: string) =>
+		role === 'controller' ||
+		policies.some(({ Name }) => Name === policyNameOf(tokenPurposes.controller(host)));
 	return [
 		{
 			purpose: tokenPurposes.agentDefault,
 			rules: `${isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules}\n${hiddenChecksRules}`,
 		},
 		{ purpose: tokenPurposes.service, rules: serviceRules },
-		...hosts.map((host) => ({ purpose: tokenPurposes.agent(host), rules: agentRules(host) })),
+		...hosts.map((host) => ({
+			purpose: tokenPurposes.agent(host),
+			rules: isController(host) ? agentRules(host) : `${agentRules(host)}\n${hiddenChecksRules}`,
+		})),
 		...controllers.map((host) => ({
 			purpose: tokenPurposes.controller(host),
 			rules: isHub ? controllerRules(kvPrefix, host) : readOnlyRules,
@@ -69,12 +80,12 @@ async function ensurePoliciesAndTokens(
 	consul: Consul,
 	specs: readonly TokenSpec[],
 	secrets: Secrets,
+	policies: AclRows,
 ) {
-	const policies = await listAcl(consul, '/v1/acl/policies');
 	const existingTokens = await listAcl(consul, '/v1/acl/tokens');
 	const changed: string[] = [];
 	for (const { purpose, rules } of specs) {
-		const name = `hostmonitor-${purpose.replaceAll(/[^\w-]/g, '-')}`;
+		const name = policyNameOf(purpose);
 		// The digest lets a later release detect that the rules are outdated.
 		const description = `made by hostmonitor, rules ${digest(rules)}`;
 		const policy = policies.find(({ Name }) => Name === name);
@@ -201,8 +212,12 @@ async function run(call: Call, args: Arguments<typeof options>): Promise<Result>
 	const lines = await Promise.all(
 		clusters.map(async ({ network, consul }) => {
 			await waitUntilAclsWork(consul);
-			const specs = tokenSpecsFor(role, hosts, kvPrefix, { isHub: network === settings.hub });
-			const changed = await ensurePoliciesAndTokens(consul, specs, secrets);
+			const policies = await listAcl(consul, '/v1/acl/policies');
+			const specs = tokenSpecsFor(role, hosts, kvPrefix, {
+				isHub: network === settings.hub,
+				policies,
+			});
+			const changed = await ensurePoliciesAndTokens(consul, specs, secrets, policies);
 			// The Ansible playbook takes any output for a change, and reloads the controllers' agents if
 			// it contains "hostmonitor". So only the purpose may contain that word.
 			return changed.map((purpose) => `${network}: set up the ACL policy and token "${purpose}"`);

@@ -67,7 +67,8 @@ agent.sendall(sys.stdin.buffer.read())
 sys.stdout.buffer.write(agent.makefile("rb").read())`;
 
 /** Returns the whole response of a host's own agent on the hub. Without a token, the agent's default token applies. */
-export function askConsul(hosts: Hosts, host: string, path: string, token?: string) {
-	const input = `GET ${path} HTTP/1.0\r\n${token ? `X-Consul-Token: ${token}\r\n` : ''}\r\n`;
+export function askConsul(hosts: Hosts, host: string, path: string, token?: string, body = '') {
+	const headers = `${token ? `X-Consul-Token: ${token}\r\n` : ''}Content-Length: ${body.length}\r\n`;
+	const input = `${body ? 'PUT' : 'GET'} ${path} HTTP/1.0\r\n${headers}\r\n${body}`;
 	return hosts.sh(host, `python3 -c '${relaySource}' /run/consul/management.sock`, { input });
 }

@@ -145,7 +145,7 @@ after(async () => {
 const leaksIn = (place: string, text: string, wanted = secrets) =>
 	secretsIn(text, wanted).map((name) => `${name} in ${place}`);
 
-/** Asks the compute host's agent without a token, while a check on the controller names the failed VM. */
+/** Asks the compute host's agent, also with that agent's own token, while a check on the controller names the failed VM. */
 async function vmNameLeaks(): Promise<string[]> {
 	const paths = [
 		'health/state/any',
@@ -164,7 +164,17 @@ async function vmNameLeaks(): Promise<string[]> {
 		assert.match(response, /^HTTP\/1.0 (200|403|404) /);
 		leaks.push(...leaksIn(`/v1/${path} for h3`, response, { vmName }));
 	}
-	return leaks;
+	// A transaction tests only the right to the service that the request names.
+	const Check = {
+		Node: 'h1',
+		CheckID: 'hostmonitor-pipeline',
+		ServiceID: 'hostmonitor-reaches',
+		ServiceName: 'hostmonitor-reaches',
+	};
+	const body = JSON.stringify([{ Check: { Verb: 'get', Check } }]);
+	const response = await askConsul(hosts, 'h3', '/v1/txn', secrets['agentToken:h3'], body);
+	assert.match(response, /^HTTP\/1.0 200 /);
+	return [...leaks, ...leaksIn("/v1/txn for h3's agent", response, { vmName })];
 }
 
 /** A short secret can be guessed from the checksum of its file. */
