@@ -5,8 +5,8 @@
     _hostmonitor_file:
       path: "/etc/{{ 'apt/sources.list.d/consul.sources' if ansible_facts.pkg_mgr == 'apt' else 'yum.repos.d/consul.repo' }}"
       owner: root:root
-      # apt and dnf warn other users of a file that they cannot read, so only one with a login is private.
-      mode: "{{ '0600' if hostmonitor_repository | string is search('://[^/ ]*@|password *=') else '0644' }}"
+      # Any part of a URL may be a token. apt only warns other users of a file that they cannot read.
+      mode: "0600"
     _hostmonitor_file_text: "{{ hostmonitor_repository }}"
   when: hostmonitor_repository is truthy
 
