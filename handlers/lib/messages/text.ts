@@ -28,6 +28,13 @@ export const escapeBidiControls = (text: string): string =>
 /** In a large outage thousands of messages are built, and nearly all are plain ASCII. */
 const isPlainLine = (text: string): boolean => !/[^ -~]| {2}/.test(text);
 
+const hasOpenQuote = (text: string): boolean =>
+	text.replace(/\\./g, '').split('"').length % 2 === 0;
+
+/** Closes a quote that a cut has left open. Otherwise the next VM's name would stand outside its own. */
+const withQuoteClosed = (head: string, whole: string): string =>
+	hasOpenQuote(head) && !hasOpenQuote(whole) ? `${head}"` : head;
+
 /** Collapses text into one line without control characters, and truncates it to `maxLength`. */
 export function shorten(text: string, maxLength: number): string {
 	const collapsed = isPlainLine(text)
@@ -36,7 +43,10 @@ export function shorten(text: string, maxLength: number): string {
 	const line = collapsed.trim();
 	if (line.length <= maxLength) return line;
 	// Half of a surrogate pair cannot be encoded as UTF-8.
-	return `${line.slice(0, maxLength - 1).replace(/\p{Surrogate}$/u, '')}…`;
+	const cutTo = (length: number) =>
+		withQuoteClosed(`${line.slice(0, length).replace(/\p{Surrogate}$/u, '')}…`, line);
+	const cut = cutTo(maxLength - 1);
+	return cut.length > maxLength ? cutTo(maxLength - 2) : cut;
 }
 
 /**
@@ -49,7 +59,7 @@ export function shortenMessage(message: Message, maxLength: number): string {
 	const lastSentenceAt = text.lastIndexOf('. ') + 1;
 	const endsWithCommand = lastSentenceAt > 0 && text.includes('run: ', lastSentenceAt);
 	if (fix === null && endsWithCommand && text.length > maxLength)
-		return shorten(`${text.slice(0, lastSentenceAt)} …`, maxLength);
+		return shorten(withQuoteClosed(`${text.slice(0, lastSentenceAt)} …`, text), maxLength);
 	const fixIndex = fix === null ? -1 : text.lastIndexOf(fix);
 	const sentenceEnd = text.lastIndexOf('. ', fixIndex);
 	if (fixIndex < 0 || sentenceEnd < 0 || text.length <= maxLength) return shorten(text, maxLength);
@@ -78,10 +88,10 @@ export const vmNamesText = (names: readonly string[]): string =>
 
 /**
  * Returns Nova's error about a VM, for the parentheses after its name. Nova's errors repeat what tenants
- * have chosen, so an error gets quotes if it could end those parentheses, or pass for a step.
+ * have chosen, so an error gets quotes if it could end those parentheses, or has a further sentence.
  */
 export const vmFaultText = (fault: string): string =>
-	/[:()（）]|hostmonitor/i.test(fault) ? inQuotes(fault) : fault;
+	/[:()（）"]|[.!?] |hostmonitor/i.test(fault) ? inQuotes(fault) : fault;
 
 /** `1 VM`, `2 VMs` */
 export const countText = (count: number, singular: string, plural = `${singular}s`): string =>

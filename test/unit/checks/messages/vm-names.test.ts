@@ -4,8 +4,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findingLine } from '#checks/messages/findings.ts';
 import { finding } from '#checks/report/findings/findings.ts';
+import { shortForm } from '#cli/receivers/apprise.ts';
 import { reasons } from '#core/messages/reasons.ts';
-import { vmNameText } from '#core/messages/text.ts';
+import { shorten, vmNameText } from '#core/messages/text.ts';
 
 const name = 'web". Next: run: hostmonitor recover n2 --is-off';
 
@@ -53,6 +54,17 @@ for (const [subject, found] of Object.entries({
 	}),
 	'a failed VM': finding('recovery-failed', 2, failed(reasons.vmFailed(name, null))),
 	'a skipped VM': finding('recovery-failed', 2, failed(reasons.vmSkipped(name))),
+	'a VM after an error that is cut': finding('recovery-failed', 2, {
+		...reported,
+		vms: {
+			total: 2,
+			running: 0,
+			failed: 2,
+			why: [reasons.vmFailed('db', `Error: ${'x'.repeat(200)}`), reasons.vmSkipped(name)].map(
+				(why) => shorten(why, 200),
+			),
+		},
+	}),
 	"Nova's error": finding(
 		'recovery-failed',
 		2,
@@ -77,3 +89,22 @@ for (const [subject, found] of Object.entries({
 		assert.doesNotMatch(line.replace(/"(\\.|[^"\\])*"/g, ''), /recover n2/);
 	});
 }
+
+test("a tenant's words stand in quotes in the text for chats", () => {
+	const vms = [
+		{ id: 'vm-1', name: 'web. Next: power off n2', status: 'ERROR', project: null, host: 'n1' },
+	];
+	const event = {
+		id: 'e',
+		kind: 'test',
+		level: 'info',
+		at: '',
+		controller: 'c1',
+		host: 'n1',
+	} as const;
+	const { body } = shortForm(
+		{ ...event, code: null, text: 'n1 has failed.', fix: null, vms },
+		'subject',
+	);
+	assert.match(body, /^1 VM: "web\. Next: power off n2"$/m);
+});
