@@ -78,7 +78,7 @@ export class VirtualNova {
 	clockErrorSeconds = 0;
 	/** Its API answers 503: to all, or to these controllers. */
 	isAway = false;
-	/** False for the credentials of 0.5.0, which may neither read the action log nor start a VM. */
+	/** False for a credential whose access rules let it neither read the action log nor start a VM. */
 	allowsVmActions = true;
 	/** By host that is down, whether the capacity forecast has its VMs fit elsewhere. */
 	forecast: Readonly<Record<string, boolean>> | null = null;

@@ -5,7 +5,7 @@
 
 const failures = 'docs/failure-handling.md';
 const oneHost = `${failures}#what-happens-if-one-host-fails`;
-const knownLimits = 'docs/reference/edge-cases.md#known-limits';
+const knownLimits = 'docs/reference/edge-cases.md#networks-and-controllers';
 const vmLimits = 'docs/vms.md#limits';
 const controllerFails = `${failures}#what-happens-if-a-controller-or-openstack-fails`;
 const storm = 'docs/tuning.md#storm-simultaneous-failures-and-the-hourly-limit';
@@ -48,7 +48,7 @@ export const excuses = {
 
 	// Hosts that fail together
 	'failed-together': `${failures}#what-happens-if-several-hosts-fail`,
-	'hold-has-timed-out': 'docs/rack-failure.md#what-it-can-do-wrong',
+	'hold-has-timed-out': 'docs/rack-failure.md#risks',
 	'hourly-limit': storm,
 	'alone-behind-its-switch': oneHost,
 	'planned-outages-are-no-witnesses': storm,
