@@ -39,6 +39,13 @@ beforeEach(() => writeFileSync(log, ''));
 
 const addresses = ['hm@example.org', 'ann@example.org'];
 
+test('an ASCII subject that looks encoded arrives as it was written', async () => {
+	const subject = 'n1 =?utf-8?Q?is_fine?=';
+	const env = { HOSTMONITOR_SUBJECT: subject, HOSTMONITOR_MESSAGE: 'text' };
+	await send('mail', `url = "smtp://${plain}"`, { ...eventOf(), env }, ...addresses);
+	assert.equal(arrived()[0]?.headers['Subject'], subject);
+});
+
 test('an alarm with 300 VMs arrives unchanged, in short lines of ASCII, by bare addresses', async () => {
 	const { stdin, env } = eventOf();
 	const subject = `${env['HOSTMONITOR_SUBJECT']} ${'交换机 🚀 '.repeat(20)}=?utf-8?Q?x?=`;
