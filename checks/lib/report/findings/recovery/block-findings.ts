@@ -1,29 +1,24 @@
 /** The findings about blocks in Ceph: hosts that run while blocked, and the fencing check's. */
 
-import { keepsSendingHeartbeats, storedHeartbeats } from '#core/decide/host/heartbeats.ts';
+import { keepsSendingHeartbeats } from '#core/decide/host/heartbeats.ts';
 import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import { isUpInCatalog } from '#core/decide/host/signs-of-life.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import {
-	isAboutToBeLifted,
-	isLostFromBlocklist,
-	wasMasakariNeverNotified,
-} from '#core/decide/recovery/block.ts';
+import { isAboutToBeLifted, isLostFromBlocklist } from '#core/decide/recovery/block.ts';
 import {
 	hostIpIn,
 	hostsThatCannotBlocklist,
 	unknownClients,
 } from '#core/decide/recovery/block-address.ts';
-import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
-import type { Annotations, Block } from '#core/model/annotations.ts';
+import type { Annotations } from '#core/model/annotations.ts';
 import { type CephSession, sessionsWithRight } from '#core/model/ceph-caps.ts';
 import type { Snapshot } from '#core/model/kv.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { showsEmptyHost } from '#core/model/vm-list.ts';
-import type { Stored, World } from '#core/model/world.ts';
+import type { World } from '#core/model/world.ts';
 import { type Finding, levels } from '../../../model/finding.ts';
-import { hadNoVms } from '../../../outage/empty-hosts.ts';
+import { isBlockNeeded, mayHaveLostVms } from '../../../outage/needed-blocks.ts';
 import { finding } from '../findings.ts';
 
 /** For a blocked host that is back. One that has booted runs no old copy, which Nova shows within minutes. */
@@ -34,25 +29,6 @@ function cleanUpOf(host: string, { stored, now }: World): 'done' | 'awaited' | n
 	if (block.is_cleaned_up !== undefined) return block.is_cleaned_up ? 'done' : null;
 	const backAt = list ? (list.back_at ?? now) : 0;
 	return Math.abs(now - backAt) < timersMs.computeStart ? 'awaited' : null;
-}
-
-/** Whether VMs have left the blocked host, or Masakari was asked to move any. */
-const mayHaveLostVms = (host: string, block: Block, stored: Stored): boolean =>
-	!wasMasakariNeverNotified(host, block, stored) ||
-	!!vmListOf(host, stored)?.vms?.some(({ on }) => on !== undefined);
-
-/**
- * Whether the host may have old copies, which only its block keeps from writing. An operator who has
- * begun to retire it with `forget` says that it has none, which holds for as long as it stays down.
- */
-export function isBlockNeeded(host: string, stored: Stored): boolean {
-	const { blocked, forgotten } = stored.annotations;
-	const block = blocked[host]?.value;
-	if (!block || block.is_cleaned_up || !mayHaveLostVms(host, block, stored)) return false;
-	const incident = unreturnedIncident(host, stored);
-	if (incident?.opened_at === block.since && hadNoVms(host, incident, stored)) return false;
-	const isUp = Object.values(stored.snapshots).some(({ value }) => value.up[host] !== undefined);
-	return !forgotten[host] || isUp || !!storedHeartbeats(stored)?.[host]?.received;
 }
 
 /**
