@@ -6,7 +6,7 @@
  * current one.
  */
 
-import { runFencingJob } from './lib/act/fencing-job.ts';
+import { runFencingJob } from './lib/act/fencing/fencing-job.ts';
 import { handlerLimits } from './lib/model/time-limits.ts';
 import { openContext } from './lib/process/open-context.ts';
 import { parseOptions, readStdinJson, runHandler } from './lib/process/run.ts';

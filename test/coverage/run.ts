@@ -1,6 +1,6 @@
 /**
- * `npm test -- coverage` prints the branches of the kernel and of `evacuate_vms` that neither a unit test nor a
- * simulation of CI takes, and then the branch coverage of both folders. It fails only if a suite does.
+ * `npm test -- coverage` prints the branches of the kernel and of the code about VMs that neither a unit test nor a
+ * simulation of CI takes, and then the branch coverage of each folder. It fails only if a suite does.
  *
  * Istanbul adds its counters to the TypeScript sources, in a copy of the tree. V8's own coverage
  * would count the blocks of the compiled code, and those differ between tsx and the simulator's bundles.
@@ -20,8 +20,8 @@ import { branchId } from './record.ts';
 const folders = [
 	'handlers/lib/decide/',
 	'handlers/lib/act/',
-	'checks/lib/outage/',
-	'checks/lib/restart/',
+	'handlers/lib/cycle/',
+	'handlers/lib/vms/',
 ];
 
 /** These suites do not run the product's code. */

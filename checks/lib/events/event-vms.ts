@@ -3,8 +3,8 @@
  * also has the VMs that were stopped before the outage, and those of a host that has not failed.
  */
 
-import { lastClosedIncident } from '#core/decide/recovery/return-to-service.ts';
-import { successfulEvacuations } from '#core/decide/vms/evacuations.ts';
+import { successfulEvacuations } from '#core/decide/incident/evacuations.ts';
+import { lastClosedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Nova } from '#core/io/openstack/nova-client.ts';
 import { vmListOf, vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';

@@ -1,5 +1,7 @@
 /** Starts the return to service of hosts that are back, and reports the returns that do not end. */
 
+import { recordInService, returnToService, storedBaseline } from '#core/act/return/return-host.ts';
+import { mayAutoReturn, mayBePartlyReturned } from '#core/act/return/return-steps.ts';
 import type { Context } from '#core/context.ts';
 import { disabledByOperator } from '#core/decide/host/disabled.ts';
 import { reasons } from '#core/messages/reasons.ts';
@@ -7,8 +9,6 @@ import type { SegmentHost } from '#core/model/openstack.ts';
 import type { Stored } from '#core/model/world.ts';
 import { type Finding, levels } from '../model/finding.ts';
 import { finding } from '../report/findings/findings.ts';
-import { recordInService, returnToService, storedBaseline } from './return-host.ts';
-import { mayAutoReturn, mayBePartlyReturned } from './return-steps.ts';
 
 /**
  * Returns to service the hosts that have been back without a failure for `timers.autoReturnDelay`.

@@ -1,3 +1,5 @@
+/** Finds the hosts that Nova still has forced down, although none of our records says why (I16). */
+
 import { servicesOf } from '#core/decide/host/heartbeats.ts';
 import type { World } from '#core/model/world.ts';
 import { type Finding, levels } from '../model/finding.ts';

@@ -1,8 +1,8 @@
 /** The message template for VMs that may have a second guest, or that a replayed request has spoiled. */
 
-import { startsGuest } from '#core/decide/vms/old-requests.ts';
 import { fixes, nameListText, shellQuote, vmNameText } from '#core/messages/text.ts';
 import type { StrayGuest } from '#core/model/vm-list.ts';
+import { startsGuest } from '#core/vms/decide/old-requests.ts';
 import type { HostFindingFacts } from '../model/finding-facts.ts';
 import { sentences, type Templates, vmsText, type Wording } from './parts.ts';
 

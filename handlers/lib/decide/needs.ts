@@ -11,15 +11,15 @@ import { decideVerdict } from '../model/matrix.ts';
 import type { LoginNeed } from '../model/openstack.ts';
 import { longestStormHoldMs, type Settings } from '../model/settings.ts';
 import type { Stored, World } from '../model/world.ts';
+import { pendingStartedNotifications } from './closing.ts';
+import { mustStayOff } from './fencing/early-return.ts';
+import { isFencingInProgress } from './fencing/fencing.ts';
+import { recentRecoveries } from './follow-up.ts';
 import { gates } from './gates/gates.ts';
 import { isEvacuated } from './host/out-of-service.ts';
 import { isRecoverActive } from './host/recover-override.ts';
 import { isLastKnownFailed, liveViews } from './host/state.ts';
 import { currentSnapshots, vectorsOf } from './network/snapshot.ts';
-import { pendingStartedNotifications } from './recovery/closing.ts';
-import { mustStayOff } from './recovery/early-return.ts';
-import { isFencingInProgress } from './recovery/fencing.ts';
-import { recentRecoveries } from './recovery/follow-up.ts';
 
 /**
  * Returns the failed hosts that are not reported yet, except those that are held whatever Masakari

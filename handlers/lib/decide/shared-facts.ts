@@ -7,6 +7,8 @@
 import { racksByName } from '../model/racks.ts';
 import { hostsIn } from '../model/snapshot.ts';
 import type { SharedWorld, World } from '../model/world.ts';
+import { recordedReturns } from './closing.ts';
+import { deadDestinations } from './gates/destinations.ts';
 import { stoppedNotificationsByHost } from './gates/masakari.ts';
 import { hostsCountedInRateLimit } from './gates/storm.ts';
 import { sharedAddresses } from './host/crash-kernel.ts';
@@ -14,8 +16,6 @@ import { controllersWithoutNova, summarizeNova } from './host/heartbeats.ts';
 import { listedHashes } from './host/listed-by-nova.ts';
 import { foreignBmcOwners } from './host/vote.ts';
 import { unpairedNames } from './network/masakari-names.ts';
-import { recordedReturns } from './recovery/closing.ts';
-import { deadDestinations } from './recovery/destinations.ts';
 
 function once<T>(compute: () => T): () => T {
 	let result: { readonly value: T } | undefined;

@@ -10,15 +10,11 @@ import type { NotificationRow } from '../model/openstack.ts';
 import { vmsRunningBefore } from '../model/stored-vm-lists.ts';
 import type { HostState } from '../model/view.ts';
 import { type HostFacts, isClockInSync, type SharedWorld, type World } from '../model/world.ts';
+import { heldOutageToRecord, pendingStartedNotifications, reasonToClose } from './closing.ts';
+import type { Proof } from './fencing/proof.ts';
+import { followedRecoveries, isReopened, needsFollowUp } from './follow-up.ts';
 import { ourNotification } from './gates/masakari.ts';
-import { isLookUpDue } from './recovery/attempts.ts';
-import {
-	heldOutageToRecord,
-	pendingStartedNotifications,
-	reasonToClose,
-} from './recovery/closing.ts';
-import { followedRecoveries, isReopened, needsFollowUp } from './recovery/follow-up.ts';
-import type { Proof } from './recovery/proof.ts';
+import { isLookUpDue } from './incident/attempts.ts';
 
 /** The host of a force-down or a notification. */
 interface ProvenHosts<P> {

@@ -3,7 +3,7 @@
  * `task_states.py` and `_STATE_MAP`. Any other value gives `unknown`.
  *
  * Nova keeps what a failed host last reported, and does not say here who has stopped a VM.
- * `decide/vms/states.ts` adds that.
+ * `vms/decide/states.ts` adds that.
  */
 
 import type { PowerState, Vm } from './openstack.ts';

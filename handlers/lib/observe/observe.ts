@@ -296,7 +296,7 @@ export const withCurrentOverrides = async (world: World, context: Context): Prom
 /**
  * The observation of an ordinary cycle. It is like `observe`, but does not ask Masakari or Nova
  * while a separate process of this controller is waiting for that API because it is slow
- * (`loops/patient-cycles.ts`).
+ * (`cycle/patient-cycles.ts`).
  *
  * The world may therefore lack their answers, and must not be used for the last check before a
  * request.

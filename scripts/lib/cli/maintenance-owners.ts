@@ -4,8 +4,8 @@
  * value, which is all that a decision reads, and the rest are in that value's `others`.
  */
 
+import { mayBeInRepairUnder } from '#core/decide/gates/in-repair.ts';
 import { shutdownAuthor } from '#core/decide/host/shutdown.ts';
-import { mayBeInRepairUnder } from '#core/decide/recovery/annotations.ts';
 import { nameListText, overrideText } from '#core/messages/text.ts';
 import type { HostOverride, Override } from '#core/model/kv.ts';
 import { isInForce, type Stored } from '#core/model/world.ts';

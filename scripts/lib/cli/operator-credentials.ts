@@ -1,6 +1,5 @@
 /** The operator's own OpenStack credentials, for what the monitor's credentials may not do. */
 
-import type { ReadBindings } from '#checks/restart/stray-bindings.ts';
 import { ConfigError, UsageError } from '#core/base/errors.ts';
 import { orNullOnError } from '#core/io/failures.ts';
 import { openAuthorize } from '#core/io/openstack/authorize.ts';
@@ -9,6 +8,7 @@ import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
 import { noTokenFile } from '#core/io/openstack/token-file.ts';
 import type { Run } from '#core/process/run.ts';
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
+import type { ReadBindings } from '#core/vms/restart/stray-bindings.ts';
 import { openBindingsReader } from './vm-bindings.ts';
 
 /** Loads the cloud that OS_CLOUD or the other OS_* variables name, as `openstack` does. */

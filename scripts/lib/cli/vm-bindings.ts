@@ -1,6 +1,5 @@
 /** Reads for which hosts Neutron has bound a VM's ports, and Cinder has attached its volumes. */
 
-import type { Binding, ReadBindings } from '#checks/restart/stray-bindings.ts';
 import { messageOf } from '#core/base/errors.ts';
 import * as shape from '#core/base/shape.ts';
 import { requestWithRetries } from '#core/io/http/retry.ts';
@@ -10,6 +9,7 @@ import { selectEndpoint, versionedEndpoint } from '#core/schema/answers/keystone
 import type { CloudConfig } from '#core/schema/files/clouds-file.ts';
 import { type Parse, parserOf } from '#core/schema/parse.ts';
 import { uuid } from '#core/schema/primitives.ts';
+import type { Binding, ReadBindings } from '#core/vms/restart/stray-bindings.ts';
 
 const { object, listOf } = shape;
 const textOrNull = shape.orNull(shape.text);

@@ -1,6 +1,6 @@
 /** `hostmonitor forget`: removes a retired host, or its old address, from KV. */
 
-import { forgetRemovedBlock, isBlockEnabled } from '#core/act/block.ts';
+import { forgetRemovedBlock, isBlockEnabled } from '#core/act/fencing/block.ts';
 import { InputError, UsageError } from '#core/base/errors.ts';
 import { addressChanges, networksListing } from '#core/decide/host/address.ts';
 import {

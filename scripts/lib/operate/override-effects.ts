@@ -4,8 +4,8 @@
  */
 
 import { groupNamesText } from '#checks/messages/groups.ts';
+import { mayBeBlocked } from '#core/decide/fencing/block.ts';
 import { isHeldBy, isLastKnownFailed } from '#core/decide/host/state.ts';
-import { mayBeBlocked } from '#core/decide/recovery/block.ts';
 import { isEvacuationOver, wasPowerOffSent } from '#core/model/incident.ts';
 import { downVmsOn, vmListOf, vmLists } from '#core/model/stored-vm-lists.ts';
 import { awaitsListing, downVmsOf } from '#core/model/vm-list.ts';

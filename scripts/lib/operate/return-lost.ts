@@ -1,12 +1,12 @@
 /** What `return` says about a notification that a restarted masakari-engine has lost. */
 
 import { sentences } from '#checks/messages/parts.ts';
-import { expiryAdvice, isLostNotification } from '#checks/restart/masakari-work.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import { fixes } from '#core/messages/text.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
+import { expiryAdvice, isLostNotification } from '#core/vms/restart/masakari-work.ts';
 
 /** Masakari keeps it `running`, so waiting is useless. */
 export const lostNotificationText = (uuid: string, hostName: string): string =>

@@ -4,19 +4,19 @@
  * follows from what the BMC, Masakari and Nova show, so another run can go on after an interruption.
  */
 
-import { isLostNotification } from '#checks/restart/masakari-work.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { foreignBmcOwners } from '#core/decide/host/vote.ts';
-import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
-import { countOldCopies, isAnyVmMoving } from '#core/decide/vms/evacuations.ts';
+import { countOldCopies, isAnyVmMoving } from '#core/decide/incident/evacuations.ts';
+import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import { readStored } from '#core/kv/store.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuating } from '#core/model/incident.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
+import { isLostNotification } from '#core/vms/restart/masakari-work.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { lostEvacuationRefusal } from './return-lost.ts';
 import { readWaitingStartRefusal } from './return-queue.ts';

@@ -1,5 +1,5 @@
 /**
- * What `return` says about the requests that may wait for a host in RabbitMQ (`decide/vms/old-requests.ts`).
+ * What `return` says about the requests that may wait for a host in RabbitMQ (`vms/decide/old-requests.ts`).
  * hostmonitor can neither read nor empty a queue, so it warns before each boot, and refuses a power-on
  * if Nova shows a start that no host has taken.
  */
@@ -7,12 +7,12 @@
 import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { hasWaitingStart } from '#core/decide/vms/old-requests.ts';
 import { nameListText, purgeQueuesText } from '#core/messages/text.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { unconfirmedSinceMs } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
+import { hasWaitingStart } from '#core/vms/decide/old-requests.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 
 const nameInNova = (host: string, world: World): string =>

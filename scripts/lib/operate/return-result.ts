@@ -1,8 +1,8 @@
 /** The last line of `hostmonitor return` about a host: what it is now, and whether `status` calls it protected. */
 
-import type { ReturnedHost } from '#checks/masakari/return-host.ts';
 import { sentences } from '#checks/messages/parts.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
+import type { ReturnedHost } from '#core/act/return/return-host.ts';
 import { plan } from '#core/decide/plan.ts';
 import { fixes } from '#core/messages/text.ts';
 import type { World } from '#core/model/world.ts';

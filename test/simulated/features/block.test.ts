@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { checkCeph } from '#checks/fencing/check-ceph.ts';
-import { returnToService } from '#checks/masakari/return-host.ts';
 import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
+import { returnToService } from '#core/act/return/return-host.ts';
+import { addressToBlock } from '#core/decide/fencing/block.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
-import { addressToBlock } from '#core/decide/recovery/block.ts';
 import { withSharedFacts } from '#core/decide/shared-facts.ts';
 import { readStored } from '#core/kv/store.ts';
 import { reasons } from '#core/messages/reasons.ts';

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
 import { decideQueue } from '#checks/events/decide/outbox.ts';
 import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
-import { powerOffObjection } from '#core/decide/recovery/early-return.ts';
+import { powerOffObjection } from '#core/decide/fencing/early-return.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import type { NotificationStatus } from '#core/model/incident.ts';
 import type { Settings } from '#core/model/settings.ts';

@@ -3,11 +3,11 @@
 import type { Finding } from '#checks/model/finding.ts';
 import { withHostGroups } from '#checks/report/findings/pipeline/host-groups.ts';
 import { groupFindings } from '#checks/report/status/overview.ts';
-import { downVmsIn, storedHostVms } from '#checks/restart/down-vms.ts';
 import { powerOf, whatHappensNext } from '#cli/operate/affected.ts';
 import { type Outage, outagesIn } from '#cli/operate/outages.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';
+import { downVmsIn, storedHostVms } from '#core/vms/restart/down-vms.ts';
 
 export interface HostOnScreens {
 	readonly host: string;

@@ -5,12 +5,12 @@
 
 import { mapValues } from '#core/codecs/codec.ts';
 import { viewCodec } from '#core/codecs/view.ts';
+import { withStormPowerReading } from '#core/decide/fencing/power-loss.ts';
+import { bmcsToReadInStorm } from '#core/decide/fencing/power-polling.ts';
 import { changedLedger } from '#core/decide/host/ledger-sources.ts';
 import { emptyState, failedSinceBoot } from '#core/decide/host/state.ts';
 import { currentSnapshots } from '#core/decide/network/snapshot.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
-import { withStormPowerReading } from '#core/decide/recovery/power-loss.ts';
-import { bmcsToReadInStorm } from '#core/decide/recovery/power-polling.ts';
 import type { Heartbeats } from '#core/model/annotations.ts';
 import type {
 	Health,

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { lastClosedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { lastClosedIncident } from '#core/decide/incident/return-to-service.ts';
 import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import { isStored } from '#test/support/guests/guest.ts';
 import { slowIf } from '#test/support/suites/slow.ts';

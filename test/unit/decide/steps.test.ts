@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { closedIncident } from '#core/decide/closing.ts';
 import { plan } from '#core/decide/plan.ts';
-import { closedIncident } from '#core/decide/recovery/closing.ts';
 import { stepsOf } from '#core/decide/steps.ts';
 import type { Incident } from '#core/model/incident.ts';
 import {

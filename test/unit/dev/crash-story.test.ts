@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { incidentCodec } from '#core/codecs/incident.ts';
-import { powerLossProof } from '#core/decide/recovery/fencing.ts';
+import { powerLossProof } from '#core/decide/fencing/fencing.ts';
 import { generatedTimeAt } from '#core/model/openstack.ts';
 import { emptySnapshot } from '#core/model/snapshot.ts';
 import type { Stored } from '#core/model/world.ts';

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InputError, WriteError } from '#core/base/errors.ts';
 import { viewText } from '#core/codecs/view.ts';
-import { closedIncident } from '#core/decide/recovery/closing.ts';
+import { closedIncident } from '#core/decide/closing.ts';
 import {
 	putSnapshot,
 	putView,

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { runCheckCycle } from '#core/cycle/cycle.ts';
 import { loadKvConfig, openModeReader } from '#core/io/config/load-config.ts';
-import { runCheckCycle } from '#core/loops/cycle.ts';
 import { createCephSandbox } from '#test/support/memory/ceph.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
 

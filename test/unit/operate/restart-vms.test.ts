@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decideFencingProof, type FencingEvidence } from '#checks/restart/fencing-proof.ts';
 import { dispatch } from '#cli/main.ts';
 import { selectVms } from '#cli/operate/restart-vms/selection.ts';
-import { decideRestart, type VmCase } from '#core/decide/vms/restart.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
+import { decideRestart, type VmCase } from '#core/vms/decide/restart.ts';
+import { decideFencingProof, type FencingEvidence } from '#core/vms/restart/fencing-proof.ts';
 import { createFencingSandbox } from '#test/support/memory/fencing.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
 

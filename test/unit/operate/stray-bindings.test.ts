@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readStrayBindings } from '#checks/restart/stray-bindings.ts';
 import { layOut } from '#cli/cli/layout.ts';
 import { loadOperatorCloud } from '#cli/cli/operator-credentials.ts';
 import { openBindingsReader } from '#cli/cli/vm-bindings.ts';
 import { strayBindingsText } from '#cli/operate/restart-vms/repair-texts.ts';
+import { readStrayBindings } from '#core/vms/restart/stray-bindings.ts';
 import { type BoundHosts, setBindings } from '#test/support/stand-in/bindings.ts';
 import { startStandIn } from '#test/support/stand-in/openstack.ts';
 import { extendTimeouts } from '#test/support/timeouts.ts';

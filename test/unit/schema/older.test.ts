@@ -5,9 +5,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { mayAutoReturn } from '#checks/masakari/return-steps.ts';
+import { mayAutoReturn } from '#core/act/return/return-steps.ts';
 import { LaterReleaseError } from '#core/base/errors.ts';
-import { runCheckCycle } from '#core/loops/cycle.ts';
+import { runCheckCycle } from '#core/cycle/cycle.ts';
 import { decodeValue } from '#core/schema/kv/entry.ts';
 import { runOperatorCommand } from '#test/support/memory/operator.ts';
 import {

@@ -1,8 +1,8 @@
 /** The triggers of good news: a host has been evacuated, or is up again. */
 
+import { withRefences } from '#core/decide/fencing/early-return.ts';
+import { lastClosedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import { withRefences } from '#core/decide/recovery/early-return.ts';
-import { lastClosedIncident } from '#core/decide/recovery/return-to-service.ts';
 import {
 	type ClosedIncident,
 	failureTimeMs,
@@ -21,16 +21,16 @@ import {
 import { timersMs } from '#core/model/timers.ts';
 import { mayStopMovedVm, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
+import { haveVmsMoved, recordedStageOf } from '#core/vms/decide/stage.ts';
 import { eventMessages } from '../../messages/events.ts';
 import { unservedVmsText } from '../../messages/lost-network.ts';
 import { reworded, sentences } from '../../messages/parts.ts';
 import { recoveredWording, wasPoweredOff } from '../../messages/recovery-summary.ts';
 import { otherDamageText, vmOutcomeText } from '../../messages/vms.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
-import { hostsFailedAt, hostsRecoveredAt } from '../../outage/failed-together.ts';
-import { haveVmsMoved, recordedStageOf } from '../../outage/stage.ts';
 import { finding } from '../../report/findings/findings.ts';
 import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
+import { hostsFailedAt, hostsRecoveredAt } from './failed-together.ts';
 import { isFailed, oldCopiesWaitMs } from './host-summary.ts';
 import type { ObservedHosts } from './observation.ts';
 import { type EventTrigger, maxEventAgeMs, triggerOf } from './trigger.ts';

@@ -1,21 +1,21 @@
 /** Says all that the event queue needs to know about a host, so that no all-clear is sent too early. */
 
+import { isAboutToBeLifted, mayBeFenced } from '#core/decide/fencing/block.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { isUpInCatalog } from '#core/decide/host/signs-of-life.ts';
 import { phaseOf, returnedAt } from '#core/decide/host/state.ts';
+import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import { isAboutToBeLifted, mayBeFenced } from '#core/decide/recovery/block.ts';
-import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { proofSourceOf } from '#core/model/incident.ts';
 import { addressIn } from '#core/model/snapshot.ts';
 import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { downVmsOf, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { type HostFacts, pausesInForce, type World } from '#core/model/world.ts';
+import { isEmptyHost } from '#core/vms/decide/empty-hosts.ts';
+import { isReported, stageOf } from '#core/vms/decide/stage.ts';
 import type { UnreturnedHost } from '../../messages/rack-news.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
-import { isEmptyHost } from '../../outage/empty-hosts.ts';
-import { isReported, stageOf } from '../../outage/stage.ts';
 import { hasFailedRepeatedly } from '../../report/findings/hosts/flapping.ts';
 import { isFencingAnnounced } from '../../report/findings/hosts/hold-ends.ts';
 import { hasAbandonedVms } from '../../report/findings/vms/auto-evacuation.ts';

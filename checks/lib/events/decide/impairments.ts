@@ -12,6 +12,7 @@ import { addressIn } from '#core/model/snapshot.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
 import type { View } from '#core/model/view.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
+import { bmcFault } from '#core/vms/decide/bmc-faults.ts';
 import { alsoFoundText, foundByText, unfenceableWording } from '../../messages/impairments.ts';
 import { lineOf, reworded, sentences } from '../../messages/parts.ts';
 import { type Code, type Finding, type Level, levels } from '../../model/finding.ts';
@@ -21,7 +22,6 @@ import {
 	findingTraits,
 	sourceOf,
 } from '../../model/finding-traits.ts';
-import { bmcFault } from '../../outage/bmc-faults.ts';
 import { finding } from '../../report/findings/findings.ts';
 import { isDownForMostHosts } from '../../report/findings/hosts/cut-off-hosts.ts';
 import { bmcFaultFinding } from '../../report/findings/protection/fencing-findings.ts';

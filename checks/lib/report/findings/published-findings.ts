@@ -4,11 +4,11 @@ import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import { shorten } from '#core/messages/text.ts';
 import type { PublishedFinding } from '#core/model/annotations.ts';
 import { isInForce, type World } from '#core/model/world.ts';
+import { countIfAllMoved } from '#core/vms/decide/empty-hosts.ts';
 import { alsoFoundText } from '../../messages/impairments.ts';
 import { sentences } from '../../messages/parts.ts';
 import { type Finding, levels } from '../../model/finding.ts';
 import { alertCodes, sourceOf } from '../../model/finding-traits.ts';
-import { countIfAllMoved } from '../../outage/empty-hosts.ts';
 import { worstFirst } from './findings.ts';
 
 /** Published findings expire, because their check may have been removed or rolled back. */

@@ -12,8 +12,8 @@ import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext, Stored, World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
+import { awaitsReturnToService, lastClosedIncident } from '../incident/return-to-service.ts';
 import { ambiguousNames } from '../network/masakari-names.ts';
-import { awaitsReturnToService, lastClosedIncident } from '../recovery/return-to-service.ts';
 
 export function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | null {
 	const { masakari, stored, now, shared } = context;

@@ -9,6 +9,7 @@ import type { Cause } from '../../model/hold.ts';
 import { isEvacuationOver, isFencedInStorm } from '../../model/incident.ts';
 import { downVmsOn } from '../../model/stored-vm-lists.ts';
 import type { HostFacts, PlanContext, SharedWorld, World } from '../../model/world.ts';
+import { isVerifyingForceDown } from '../fencing/compute-service.ts';
 import {
 	hasMissedHeartbeats,
 	hasNoOtherHostUp,
@@ -21,8 +22,7 @@ import { isEvacuated } from '../host/out-of-service.ts';
 import { isPlannedOutage } from '../host/probes.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { isHeldBy, phaseOf } from '../host/state.ts';
-import { isVerifyingForceDown } from '../recovery/compute-service.ts';
-import { isFailedDestination } from '../recovery/destinations.ts';
+import { isFailedDestination } from './destinations.ts';
 
 /**
  * Whether a host is down on purpose, and none of its VMs counts as down, so that its heartbeats do

@@ -8,7 +8,7 @@
  * - `storm.recover_after` powers a host off, or blocks it in Ceph if its BMC does not answer.
  * - `fencing.block_after` only blocks.
  *
- * Some objections need an answer from Ceph or from the capacity forecast. `act/storm-survey.ts`
+ * Some objections need an answer from Ceph or from the capacity forecast. `act/fencing/storm-survey.ts`
  * collects those, and stores them in KV as the "survey". No hold ends before operators have had
  * notice of that (`storm-notice.ts`).
  */
@@ -35,13 +35,13 @@ import {
 	type World,
 	zeroIfFarAhead,
 } from '../../model/world.ts';
+import { mayBeFenced } from '../fencing/block.ts';
+import { addressObjection, isDownForBlock } from '../fencing/block-address.ts';
 import { bootEndOf } from '../host/boot.ts';
 import { hasRecentHeartbeat, isLongSilent } from '../host/heartbeats.ts';
 import { sinceBoot } from '../host/ledger-sources.ts';
 import { graceStartOf, isLastKnownFailed, lastOutageStart, liveViews } from '../host/state.ts';
-import { mayBeFenced } from '../recovery/block.ts';
-import { addressObjection, isDownForBlock } from '../recovery/block-address.ts';
-import { isFailedDestination, isIdleDestination, nameInNova } from '../recovery/destinations.ts';
+import { isFailedDestination, isIdleDestination, nameInNova } from './destinations.ts';
 import { evaluateGates, gates } from './gates.ts';
 import { holdDuringBoot } from './storm.ts';
 import { noticeEnd, standingNotice } from './storm-notice.ts';

@@ -28,12 +28,12 @@ import {
 import { timers, timersMs } from '../../model/timers.ts';
 import { type BmcAnswer, includesBoot } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
+import { hasConfirmedBlock } from '../fencing/block.ts';
+import { isProvenOffInStorm } from '../fencing/power-loss.ts';
 import { bootEndOf } from '../host/boot.ts';
 import { observationGapsOn } from '../host/observation-gaps.ts';
 import { graceStartOf, isHeldBy } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
-import { hasConfirmedBlock } from '../recovery/block.ts';
-import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { correlatedHosts, isInStorm, outagesOfFailedHost } from './witnesses.ts';
 
 /** A hold names up to this many hosts of the storm, even if fewer are enough to close the gate. */

@@ -36,7 +36,7 @@ import { hasCatalogOutageOn } from '../host/outage.ts';
 import { isPlannedOutage, isProbeSkipped } from '../host/probes.ts';
 import { hasLiveAgentWithoutReachChecks } from '../host/reach-checks.ts';
 import { hasLongRunWithoutNetwork, isLastKnownFailed, phaseOf } from '../host/state.ts';
-import { lastClosedIncident } from '../recovery/return-to-service.ts';
+import { lastClosedIncident } from '../incident/return-to-service.ts';
 
 /** The host whose recovery is in question. */
 interface Candidate {

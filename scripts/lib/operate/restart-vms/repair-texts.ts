@@ -3,7 +3,7 @@
  * another host.
  */
 
-import type { Binding, PlacedVm, StrayBindings } from '#checks/restart/stray-bindings.ts';
+import type { Binding, PlacedVm, StrayBindings } from '#core/vms/restart/stray-bindings.ts';
 import { printable } from '../vms/vm-texts.ts';
 
 /** It starts a VM in `ERROR` as well as one that is stopped. */

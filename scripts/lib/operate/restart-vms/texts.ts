@@ -3,16 +3,16 @@
 import { evacuateCommand, hangingRebuildTexts, resetCommand } from '#checks/messages/rebuilds.ts';
 import { retryQueueOf } from '#checks/report/findings/recovery/retry-queue.ts';
 import { waitOfRebuild } from '#checks/report/findings/vms/auto-evacuation.ts';
-import { expiryAdvice } from '#checks/restart/masakari-work.ts';
-import { type HostPlan, isAction, type Step } from '#checks/restart/plan.ts';
-import type { DownCause } from '#checks/restart/request.ts';
 import { mayHaveLocalDisk } from '#core/decide/gates/disks.ts';
-import { destinationsOf, openEvacuationsOf } from '#core/decide/vms/evacuations.ts';
-import type { Obstacle } from '#core/decide/vms/restart.ts';
-import { hostByNovaName } from '#core/decide/vms/stray-guests.ts';
+import { destinationsOf, openEvacuationsOf } from '#core/decide/incident/evacuations.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
 import { capitalize, countText, fixes, vmFaultText } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
+import type { Obstacle } from '#core/vms/decide/restart.ts';
+import { hostByNovaName } from '#core/vms/decide/stray-guests.ts';
+import { expiryAdvice } from '#core/vms/restart/masakari-work.ts';
+import { type HostPlan, isAction, type Step } from '#core/vms/restart/plan.ts';
+import type { DownCause } from '#core/vms/restart/request.ts';
 import { type Output, table } from '../../cli/output.ts';
 import {
 	disksText,

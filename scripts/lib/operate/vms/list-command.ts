@@ -1,25 +1,25 @@
 /** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
 
-import { currentSweep } from '#checks/masakari/unseen-outages.ts';
 import { unservedVmsText } from '#checks/messages/lost-network.ts';
 import { unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
+import { InputError } from '#core/base/errors.ts';
+import { withLongNovaTimeout } from '#core/context.ts';
+import { liveViews } from '#core/decide/host/state.ts';
+import { plan } from '#core/decide/plan.ts';
+import { countText, fixes, nameListText, timeText } from '#core/messages/text.ts';
+import { awaitsListing, downVmsOf, stoppedPausedVmsOf } from '#core/model/vm-list.ts';
+import type { World } from '#core/model/world.ts';
+import { readServices } from '#core/observe/nova.ts';
+import { observe } from '#core/observe/observe.ts';
+import { namedVmOf } from '#core/vms/decide/reading.ts';
+import { currentSweep } from '#core/vms/decide/unseen-outages.ts';
 import {
 	type DownVm,
 	downVmsIn,
 	type HostVms,
 	storedHostVms,
 	withFreshReadings,
-} from '#checks/restart/down-vms.ts';
-import { InputError } from '#core/base/errors.ts';
-import { withLongNovaTimeout } from '#core/context.ts';
-import { liveViews } from '#core/decide/host/state.ts';
-import { plan } from '#core/decide/plan.ts';
-import { namedVmOf } from '#core/decide/vms/reading.ts';
-import { countText, fixes, nameListText, timeText } from '#core/messages/text.ts';
-import { awaitsListing, downVmsOf, stoppedPausedVmsOf } from '#core/model/vm-list.ts';
-import type { World } from '#core/model/world.ts';
-import { readServices } from '#core/observe/nova.ts';
-import { observe } from '#core/observe/observe.ts';
+} from '#core/vms/restart/down-vms.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
 import { knownHosts, resolveHosts } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';

@@ -1,8 +1,5 @@
 /** Says in plain words why a VM is down. */
 
-import type { DownVm, HostVms } from '#checks/restart/down-vms.ts';
-import { masakariStateOf } from '#checks/restart/masakari-work.ts';
-import type { MasakariProgress } from '#core/decide/vms/restart.ts';
 import { fixes, shorten, vmFaultText, vmNameText } from '#core/messages/text.ts';
 import type { Vm } from '#core/model/openstack.ts';
 import {
@@ -13,6 +10,9 @@ import {
 	strayGuestsOf,
 } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
+import type { MasakariProgress } from '#core/vms/decide/restart.ts';
+import type { DownVm, HostVms } from '#core/vms/restart/down-vms.ts';
+import { masakariStateOf } from '#core/vms/restart/masakari-work.ts';
 
 /** Users choose the names of their VMs, and Nova quotes them in its errors. */
 export const printable = (text: string, maxLength = 200): string => shorten(text, maxLength);

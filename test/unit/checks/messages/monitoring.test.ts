@@ -22,7 +22,7 @@ import { checkRunMetrics, decideMetrics, masakariMetrics } from '#checks/report/
 import { metricsText } from '#checks/report/metrics/prometheus.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
 import { fromRoot } from '#cli/repository.ts';
-import { withNonPowerProof } from '#core/decide/recovery/proof.ts';
+import { withNonPowerProof } from '#core/decide/fencing/proof.ts';
 import type { Incident } from '#core/model/incident.ts';
 import type { View } from '#core/model/view.ts';
 import { anchorOf } from '#dev/docs/markdown.ts';

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { closedIncident } from '#core/decide/recovery/closing.ts';
+import { closedIncident } from '#core/decide/closing.ts';
 import type { Hold } from '#core/model/hold.ts';
 import type { BmcFault } from '#core/model/kv.ts';
 import { fencingIncidentOf } from '#test/support/memory/fencing.ts';

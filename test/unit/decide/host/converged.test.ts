@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { mapValues } from '#core/codecs/codec.ts';
+import { initialFencing } from '#core/decide/fencing/fencing.ts';
 import { evaluateHosts } from '#core/decide/host/evaluate.ts';
 import { hostsToProbe } from '#core/decide/host/probes.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
-import { initialFencing } from '#core/decide/recovery/fencing.ts';
 import {
 	allUpSnapshotsOf,
 	healthyExcept,

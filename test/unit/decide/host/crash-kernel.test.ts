@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { withNonPowerProof } from '#core/decide/fencing/proof.ts';
 import { kdumpCandidatesByAddress } from '#core/decide/host/crash-kernel.ts';
 import { plan } from '#core/decide/plan.ts';
-import { withNonPowerProof } from '#core/decide/recovery/proof.ts';
 import { recoveryStepIn } from '#core/decide/steps.ts';
 import type { CrashKernelMessage } from '#core/model/annotations.ts';
 import type { World } from '#core/model/world.ts';

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { withHostPower } from '#core/decide/fencing/power-loss.ts';
 import { evaluateHosts } from '#core/decide/host/evaluate.ts';
 import { hostsToProbe, probeAddress } from '#core/decide/host/probes.ts';
 import { graceStartOf } from '#core/decide/host/state.ts';
 import { currentSnapshots } from '#core/decide/network/snapshot.ts';
 import { plan } from '#core/decide/plan.ts';
-import { withHostPower } from '#core/decide/recovery/power-loss.ts';
 import { emptySnapshot } from '#core/model/snapshot.ts';
 import {
 	allUpSnapshotsOf,

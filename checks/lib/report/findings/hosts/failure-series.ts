@@ -4,7 +4,7 @@
  * This finding holds no host.
  */
 
-import { unreturnedIncident } from '#core/decide/recovery/return-to-service.ts';
+import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import {
 	failureTimeMs,
 	hostOfRecord,

@@ -7,8 +7,8 @@ import { isUpNowhere } from '#core/model/health.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
 import { timers } from '#core/model/timers.ts';
 import { type HostFacts, pausesInForce } from '#core/model/world.ts';
+import { isEmptyHost } from '#core/vms/decide/empty-hosts.ts';
 import { type Finding, levels } from '../../../model/finding.ts';
-import { isEmptyHost } from '../../../outage/empty-hosts.ts';
 import { finding } from '../findings.ts';
 
 /** A host counts as flapping once it has this many failures in one series. */

@@ -3,6 +3,7 @@
  * `incident-findings.ts` does.
  */
 
+import { isBlockable } from '#core/decide/fencing/block-address.ts';
 import { vmsWithLocalDisk } from '#core/decide/gates/disks.ts';
 import { heartbeatHold } from '#core/decide/gates/nova.ts';
 import { answeringOldAddress, isForgettable } from '#core/decide/host/address.ts';
@@ -19,7 +20,6 @@ import {
 } from '#core/decide/host/state.ts';
 import { otherViews } from '#core/decide/host/vote.ts';
 import { holdsOn, type Plan } from '#core/decide/plan.ts';
-import { isBlockable } from '#core/decide/recovery/block-address.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '#core/model/health.ts';
 import type { ShownHold } from '#core/model/hold.ts';
 import { decideVerdict } from '#core/model/matrix.ts';

@@ -1,6 +1,8 @@
 /** Decides whether the finding of a failed or undecided host is a warning, or is critical. */
 
+import { mayBeFenced } from '#core/decide/fencing/block.ts';
 import { gates } from '#core/decide/gates/gates.ts';
+import { mayBeInRepair } from '#core/decide/gates/in-repair.ts';
 import { runsUnseenByConsul } from '#core/decide/gates/nova.ts';
 import { isDrained } from '#core/decide/host/drained.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '#core/decide/host/outage.ts';
@@ -13,8 +15,6 @@ import {
 	lastOutageStart,
 } from '#core/decide/host/state.ts';
 import { otherViews } from '#core/decide/host/vote.ts';
-import { mayBeInRepair } from '#core/decide/recovery/annotations.ts';
-import { mayBeFenced } from '#core/decide/recovery/block.ts';
 import { isUpNowhere, type Vector } from '#core/model/health.ts';
 import { isFencedInStorm } from '#core/model/incident.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
@@ -29,8 +29,8 @@ import {
 	type World,
 	withoutFailures,
 } from '#core/model/world.ts';
+import { isRetired } from '#core/vms/decide/empty-hosts.ts';
 import { type Level, levels } from '../../../model/finding.ts';
-import { isRetired } from '../../../outage/empty-hosts.ts';
 import { isOverdue } from '../vms/deadline.ts';
 import { postponementOf } from '../vms/postponed-recovery.ts';
 

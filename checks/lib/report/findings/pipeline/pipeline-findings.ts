@@ -3,6 +3,7 @@
  * `host-findings.ts` and `incident-findings.ts` decide the finding of a single host.
  */
 
+import { earlyReturnOf } from '#core/decide/fencing/early-return.ts';
 import { fencingStatusOf } from '#core/decide/host/fencing-status.ts';
 import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import { isNewOutage, outageIndexes } from '#core/decide/host/outage.ts';
@@ -10,16 +11,15 @@ import { hasValidLifetime } from '#core/decide/host/recover-override.ts';
 import { otherViews } from '#core/decide/host/vote.ts';
 import { hostsOfConsul } from '#core/decide/network/masakari-names.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import { earlyReturnOf } from '#core/decide/recovery/early-return.ts';
-import { problemsOfReturnedHosts } from '#core/decide/recovery/problems.ts';
-import { lastHubGap } from '#core/decide/vms/unobserved.ts';
 import { deadWatches } from '#core/decide/watches.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { gateCodes } from '#core/model/hold.ts';
 import { escapeForKey, hostIdOf } from '#core/model/names.ts';
 import { isInForce, pausesInForce, type Stored, type World } from '#core/model/world.ts';
+import { problemsOfReturnedHosts } from '#core/vms/decide/problems.ts';
+import { recordedStageOf } from '#core/vms/decide/stage.ts';
+import { lastHubGap } from '#core/vms/decide/unobserved.ts';
 import { type Code, type Finding, levels } from '../../../model/finding.ts';
-import { recordedStageOf } from '../../../outage/stage.ts';
 import { finding, worstFirst } from '../findings.ts';
 import { cutOffFindings } from '../hosts/cut-off-hosts.ts';
 import { failureSeriesFindings } from '../hosts/failure-series.ts';

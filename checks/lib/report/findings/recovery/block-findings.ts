@@ -1,15 +1,15 @@
 /** The findings about blocks in Ceph: hosts that run while blocked, and the fencing check's. */
 
-import { keepsSendingHeartbeats } from '#core/decide/host/heartbeats.ts';
-import { isEvacuated } from '#core/decide/host/out-of-service.ts';
-import { isUpInCatalog } from '#core/decide/host/signs-of-life.ts';
-import type { Plan } from '#core/decide/plan.ts';
-import { isAboutToBeLifted, isLostFromBlocklist } from '#core/decide/recovery/block.ts';
+import { isAboutToBeLifted, isLostFromBlocklist } from '#core/decide/fencing/block.ts';
 import {
 	hostIpIn,
 	hostsThatCannotBlocklist,
 	unknownClients,
-} from '#core/decide/recovery/block-address.ts';
+} from '#core/decide/fencing/block-address.ts';
+import { keepsSendingHeartbeats } from '#core/decide/host/heartbeats.ts';
+import { isEvacuated } from '#core/decide/host/out-of-service.ts';
+import { isUpInCatalog } from '#core/decide/host/signs-of-life.ts';
+import type { Plan } from '#core/decide/plan.ts';
 import type { Annotations } from '#core/model/annotations.ts';
 import { type CephSession, sessionsWithRight } from '#core/model/ceph-caps.ts';
 import type { Snapshot } from '#core/model/kv.ts';
@@ -17,8 +17,8 @@ import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { showsEmptyHost } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
+import { isBlockNeeded, mayHaveLostVms } from '#core/vms/decide/needed-blocks.ts';
 import { type Finding, levels } from '../../../model/finding.ts';
-import { isBlockNeeded, mayHaveLostVms } from '../../../outage/needed-blocks.ts';
 import { finding } from '../findings.ts';
 
 /** For a blocked host that is back. One that has booted runs no old copy, which Nova shows within minutes. */

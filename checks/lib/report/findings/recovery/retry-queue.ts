@@ -4,10 +4,10 @@
  * again, so the last host of a rack can wait for an hour although the engine is healthy.
  */
 
-import { lostAtOf, masakariWaitMsOf, maxMoveMs } from '#core/decide/vms/masakari-activity.ts';
 import type { Incident } from '#core/model/incident.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
+import { lostAtOf, masakariWaitMsOf, maxMoveMs } from '#core/vms/decide/masakari-activity.ts';
 import type { RetryQueue } from '../../../model/finding-facts.ts';
 
 /** Masakari's default `host_failure_recovery_threads`. */

@@ -3,15 +3,15 @@
 import type { EpochMs } from '#core/base/time.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { type FencingStatus, fencingStatusOf } from '#core/decide/host/fencing-status.ts';
-import { areBeingStarted, operatorsObjection } from '#core/decide/vms/auto-start.ts';
-import { whyLeft } from '#core/decide/vms/count.ts';
-import { queuesThatMayHold } from '#core/decide/vms/queued-requests.ts';
 import type { Incident } from '#core/model/incident.ts';
 import { allStrayGuests, recoveryOf, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { downVmsOf } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
+import { hasTriedTooLong, vmsToEvacuate } from '#core/vms/decide/auto-evacuation.ts';
+import { areBeingStarted, operatorsObjection } from '#core/vms/decide/auto-start.ts';
+import { whyLeft } from '#core/vms/decide/count.ts';
+import { queuesThatMayHold } from '#core/vms/decide/queued-requests.ts';
 import type { NotifiedHostFacts } from '../../../model/finding-facts.ts';
-import { hasTriedTooLong, vmsToEvacuate } from '../../../outage/auto-evacuation.ts';
 import { confirmationMs } from './deadline.ts';
 
 /** A round reads the BMC or Ceph again, so a host that has run and is off again is no obstacle. */

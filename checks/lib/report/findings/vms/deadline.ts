@@ -7,13 +7,13 @@
 import { runsUnseenByConsul } from '#core/decide/gates/nova.ts';
 import { gracePeriodMs } from '#core/decide/host/outage.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import { areBeingStarted } from '#core/decide/vms/auto-start.ts';
-import { hasLeftAllNetworks } from '#core/decide/vms/lifecycle.ts';
 import { mayHaveDownVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import { lacksOnlyUnprotectedVms, unconfirmedSinceMs, type VmList } from '#core/model/vm-list.ts';
 import { type HostFacts, type World, zeroIfFarAhead } from '#core/model/world.ts';
-import { isRetired } from '../../../outage/empty-hosts.ts';
+import { areBeingStarted } from '#core/vms/decide/auto-start.ts';
+import { isRetired } from '#core/vms/decide/empty-hosts.ts';
+import { hasLeftAllNetworks } from '#core/vms/decide/lifecycle.ts';
 import { postponementOf } from './postponed-recovery.ts';
 
 /** The alarms that have a better step get this long to go out before `vms-down` does. */

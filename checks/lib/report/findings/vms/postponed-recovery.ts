@@ -6,7 +6,7 @@
 import { timers } from '#core/model/timers.ts';
 import type { HostState } from '#core/model/view.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
-import { stageOf } from '../../../outage/stage.ts';
+import { stageOf } from '#core/vms/decide/stage.ts';
 
 /** Returns for how long an operator had held the recovery, and how long ago. Null if it has an obstacle. */
 export function postponementOf(facts: HostFacts, state: HostState | undefined, world: World) {

@@ -9,8 +9,6 @@ import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { standingProofOf } from '#core/decide/host/fencing-status.ts';
 import { isShutdownMaintenance } from '#core/decide/host/shutdown.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import { powerOffsWithoutNotification } from '#core/decide/recovery/problems.ts';
-import { areBeingStarted, isStartEnabled, startObjections } from '#core/decide/vms/auto-start.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { isEvacuating, isStillForcedDown, nonPowerProofOf } from '#core/model/incident.ts';
 import { mayHaveDownVms, type Recovery, recoveryOf, vmLists } from '#core/model/stored-vm-lists.ts';
@@ -25,6 +23,8 @@ import {
 	type VmList,
 } from '#core/model/vm-list.ts';
 import { type HostFacts, pausesInForce, type World, zeroIfFarAhead } from '#core/model/world.ts';
+import { areBeingStarted, isStartEnabled, startObjections } from '#core/vms/decide/auto-start.ts';
+import { powerOffsWithoutNotification } from '#core/vms/decide/problems.ts';
 import { type Finding, levels } from '../../../model/finding.ts';
 import type { DownVmsStage } from '../../../model/finding-facts.ts';
 import { saysThatVmsRun } from '../../../model/finding-traits.ts';

@@ -1,0 +1,106 @@
+/**
+ * Decides how a recovered host that is back returns to service, so that it gets VMs again. Only the
+ * changes of its recovery are undone. Its maintenance in Masakari is ended first, and then its
+ * compute service is enabled. Either request can fail, and in the other order the host would get
+ * VMs while Masakari ignores its failure.
+ */
+
+import { disabledByOperator } from '../../decide/host/disabled.ts';
+import { isComputeAlive } from '../../decide/host/heartbeats.ts';
+import { countOldCopies } from '../../decide/incident/evacuations.ts';
+import {
+	awaitsReturnToService,
+	lastClosedIncident,
+} from '../../decide/incident/return-to-service.ts';
+import { reasons } from '../../messages/reasons.ts';
+import type { Baseline, Heartbeats } from '../../model/annotations.ts';
+import { hostOfRecord } from '../../model/incident.ts';
+import type { ComputeService, Evacuation, SegmentHost } from '../../model/openstack.ts';
+import { timersMs } from '../../model/timers.ts';
+import type { Stored } from '../../model/world.ts';
+
+/** What Nova and Masakari report of a host whose recovery is over. */
+interface ReturningHost {
+	readonly host: SegmentHost;
+	/** Absent if Nova is not used. Null if Nova does not list the host, as when its cell is down. */
+	readonly service?: ComputeService | null;
+	/** The baseline: what Nova reported of the host before its recovery. */
+	readonly before?: Baseline | undefined;
+	/** The baseline is required but missing, so an operator may have disabled the host. */
+	readonly lacksRequiredBaseline?: boolean;
+	readonly evacuations: readonly Evacuation[];
+	readonly heartbeats?: Heartbeats | undefined;
+}
+
+/**
+ * The next step. `wait`: the obstacle will clear by itself. `refuse`: an operator has to act first.
+ */
+export type ReturnStep =
+	| { readonly kind: 'enable' | 'force-up'; readonly service: ComputeService }
+	| { readonly kind: 'end-maintenance' }
+	| { readonly kind: 'done' }
+	| { readonly kind: 'wait'; readonly why: string }
+	| { readonly kind: 'refuse'; readonly why: string; readonly remedy?: string };
+
+/**
+ * Returns the next step for a host that is back. Nothing is changed until both changes are
+ * allowed. A host that already gets VMs leaves its maintenance in any case, because until then its
+ * next failure cannot be reported.
+ */
+export function nextReturnStep(returning: ReturningHost): ReturnStep {
+	const { host, service, evacuations, before, heartbeats } = returning;
+	if (service === null) return { kind: 'wait', why: reasons.computeUnlisted };
+	// A reserved host stays disabled, whoever has disabled it, or it would fill up with new VMs.
+	const mayGetVms = service?.isEnabled || (host.reserved && !host.on_maintenance);
+	if (service === undefined || (mayGetVms && !service.isForcedDown)) {
+		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
+	}
+	const disabled = !host.reserved && disabledByOperator(service, before);
+	if (disabled) {
+		const why = reasons.disabledByOthers(disabled.reason);
+		const isUntouched = !host.on_maintenance && !service.isForcedDown && evacuations.length === 0;
+		const remedy = isUntouched ? reasons.enableInNova(host) : reasons.enableByHand(host);
+		return { kind: 'refuse', why, remedy };
+	}
+	if (returning.lacksRequiredBaseline && !service.isEnabled && !host.reserved)
+		return { kind: 'refuse', why: reasons.baselineUnknown };
+	if (!isComputeAlive(service, heartbeats))
+		return { kind: 'wait', why: reasons.noComputeHeartbeat };
+	const oldCopies = countOldCopies(evacuations);
+	if (oldCopies > 0) return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
+	if (host.on_maintenance) return { kind: 'end-maintenance' };
+	return { kind: host.reserved ? 'force-up' : 'enable', service };
+}
+
+/**
+ * Whether a recovered host has left its maintenance in Masakari, and its return to service is not
+ * recorded. Either the return was interrupted before Nova, or an operator did it by hand.
+ */
+export function mayBePartlyReturned(
+	{ name, on_maintenance }: SegmentHost,
+	stored: Stored,
+): boolean {
+	const record = lastClosedIncident(name.toLowerCase(), stored)?.record;
+	return !on_maintenance && record?.state === 'notified' && awaitsReturnToService(record);
+}
+
+/**
+ * Whether a host may return to service automatically. It may not if it was returned once already,
+ * because then its current maintenance was set by an operator.
+ */
+export function mayAutoReturn(name: string, stored: Stored, now: number): boolean {
+	const lastClosed = lastClosedIncident(name, stored);
+	const host = lastClosed ? hostOfRecord(lastClosed.key, lastClosed.record) : name;
+	if (!lastClosed || !awaitsReturnToService(lastClosed.record) || stored.incidents[host])
+		return false;
+	const backForMs = now - lastClosed.record.closed_at;
+	// A view has a state for every host that failed within the last minutes.
+	const hasNoRecentFailure = Object.values(stored.views).every(
+		({ value }) => value.hosts.get(host) === undefined,
+	);
+	return (
+		hasNoRecentFailure &&
+		backForMs >= timersMs.autoReturnDelay &&
+		backForMs < timersMs.autoReturnDeadline
+	);
+}

@@ -1,0 +1,50 @@
+/**
+ * `evacuate_vms: auto`: decides which VMs are to be moved, and for which hosts a round is due.
+ * `handlers/lib/vms/restart/auto-evacuation.ts` runs the rounds.
+ */
+
+import { evaluateHost } from '../../decide/host/evaluate.ts';
+import type { Incident } from '../../model/incident.ts';
+import { downVmsOn } from '../../model/stored-vm-lists.ts';
+import { timersMs } from '../../model/timers.ts';
+import type { ListedVm } from '../../model/vm-list.ts';
+import type { World } from '../../model/world.ts';
+import { operatorsObjection } from './auto-start.ts';
+import { recordedStageOf } from './stage.ts';
+
+/** The pause between two rounds. With the minute between two checks, a VM finds new room within five minutes. */
+export const minPauseMs = 60_000;
+export const maxPauseMs = 180_000;
+/** Each round leaves records in Nova, and every reading lists all those records. */
+const maxTryingMs = 86_400_000;
+
+/** Returns the VMs that Masakari has left on a host, unless an operator keeps hostmonitor from them. */
+export function vmsToEvacuate(host: string, world: World): ListedVm[] {
+	const { stored, settings } = world;
+	const incident = stored.incidents[host]?.value;
+	if (!settings.evacuatesVms || incident?.state !== 'notified' || incident.forgotten) return [];
+	if (operatorsObjection(evaluateHost(host, world), world)) return [];
+	return downVmsOn(host, stored).filter(({ on }) => on === undefined);
+}
+
+export const hasTriedTooLong = ({ auto_evacuation: last }: Incident, { now }: World): boolean =>
+	last !== undefined && now - last.began_at >= maxTryingMs;
+
+/** A pause that is longer than any can be comes from a wrong clock, and does not count. */
+function isPausing({ auto_evacuation: last }: Incident, { now }: World): boolean {
+	const leftMs = (last?.next_try ?? now) - now;
+	return leftMs > 0 && leftMs <= maxPauseMs + timersMs.clockSkew;
+}
+
+/** Returns the hosts whose evacuation has failed or stalled, and whose pause after the last round is over. */
+export function hostsDueForEvacuation(world: World): string[] {
+	const { stored } = world;
+	const isDue = (host: string, incident: Incident) =>
+		vmsToEvacuate(host, world).length > 0 &&
+		recordedStageOf(host, incident, world).kind === 'evacuation-failed' &&
+		!hasTriedTooLong(incident, world) &&
+		!isPausing(incident, world);
+	return Object.entries(stored.incidents).flatMap(([host, { value }]) =>
+		isDue(host, value) ? [host] : [],
+	);
+}

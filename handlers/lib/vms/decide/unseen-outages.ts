@@ -1,0 +1,143 @@
+/**
+ * Finds the outages that no controller has seen, as when the whole site loses its power. After at
+ * least half the controllers could not observe the hosts (an observation gap), or after a loss of
+ * KV, a sweep searches Nova for VMs that have stopped since. If all VMs of a host have stopped,
+ * that host has rebooted, and gets a list of VMs like any host that is back.
+ */
+
+import type { EpochMs } from '../../base/time.ts';
+import { evaluateHost } from '../../decide/host/evaluate.ts';
+import { liveViews } from '../../decide/host/state.ts';
+import { otherViews } from '../../decide/host/vote.ts';
+import type { Vm } from '../../model/openstack.ts';
+import { vmListOf } from '../../model/stored-vm-lists.ts';
+import { timersMs } from '../../model/timers.ts';
+import { includesBoot } from '../../model/view.ts';
+import { isStoppedOrBroken, vmConditionOf, wasRunning } from '../../model/vm-condition.ts';
+import {
+	afterGapMs,
+	awaitsListing,
+	isDown,
+	isUnsettled,
+	mustRun,
+	type VmList,
+	type VmSweep,
+} from '../../model/vm-list.ts';
+import type { World } from '../../model/world.ts';
+import { isReadFrequently, leftOverFrom } from './lifecycle.ts';
+import { runningSweep } from './sweep.ts';
+import { lastHubGap, recentLossOfKv } from './unobserved.ts';
+
+/**
+ * Returns this controller's last observation gap, if at least half the controllers have had one. A
+ * majority is not required: a controller that has rebooted may have lost the record of its gap.
+ */
+function sharedGap(world: World) {
+	const { hub } = world.settings;
+	const views = liveViews(world);
+	const withGap = views.filter(([, { gaps }]) => gaps[hub]?.length);
+	return 2 * withGap.length >= views.length ? lastHubGap(world) : undefined;
+}
+
+/**
+ * Whether another controller has had the gap without a reboot. It can date the gap, and shows that the
+ * site has kept its power. A controller that has booted would take any earlier stop for a power cut's.
+ */
+const isGapDatedByPeer = (world: World): boolean =>
+	otherViews(world).some(([, { gaps }]) => {
+		const ofHub = gaps[world.settings.hub] ?? [];
+		return ofHub.length > 0 && !ofHub.some(includesBoot);
+	});
+
+/** Returns the sweep that is to go on now, if any. A new gap prolongs it. */
+export function currentSweep(world: World): VmSweep | undefined {
+	const running = runningSweep(world);
+	const gap = sharedGap(world) ?? recentLossOfKv(world);
+	if (!gap) return running;
+	if (!running) {
+		const hasBooted = gap.stoppedAfter < gap.began;
+		if (hasBooted && isGapDatedByPeer(world)) return undefined;
+		return { version: 1, at: gap.began, stopped_after: gap.stoppedAfter };
+	}
+	// The end was set `lastPowerStateSync` ahead. If that was before the gap ended, the end is
+	// removed, and the next run that reads Nova sets a new one.
+	const { until = Infinity, ...open } = running;
+	return until - timersMs.lastPowerStateSync < gap.ended ? open : running;
+}
+
+/**
+ * What one run has achieved. `unanswered`: Nova has no host up, or a request has failed. `marker`
+ * is the VM after which the next run goes on reading Nova's pages.
+ */
+export type SweepProgress =
+	| { readonly kind: 'unanswered' | 'refused' }
+	| { readonly kind: 'read'; readonly marker?: string | undefined; readonly hasFoundHost: boolean };
+
+/**
+ * Returns the sweep after a run. Its end is put off whenever it finds another host, or Nova does
+ * not answer.
+ */
+export function withSweepProgress(last: VmSweep, progress: SweepProgress, now: EpochMs): VmSweep {
+	// Nova refuses the marker of a VM that no longer exists, so a failed run starts over.
+	const { marker: _, until, ...sweep } = last;
+	const later = now + timersMs.lastPowerStateSync;
+	if (progress.kind !== 'read')
+		return progress.kind === 'refused' ? { ...sweep, until: until ?? later } : sweep;
+	const { marker, hasFoundHost } = progress;
+	return { ...sweep, until: (!hasFoundHost && until) || later, ...(marker && { marker }) };
+}
+
+/**
+ * Returns the time after which the stop of a VM on this host is explained by no list. Returns null
+ * if the sweep has to leave the host alone: it is not healthy, or its list is still being read for
+ * VMs that may be running.
+ */
+export function unaccountedSince(host: string, sweep: VmSweep, world: World): EpochMs | null {
+	const list = vmListOf(host, world.stored);
+	if (list && (list.back_at === undefined || awaitsListing(list))) return null;
+	const { vms = [], back_at = 0, checked_at = 0, running_at = 0 } = list ?? {};
+	const isFollowed = list !== undefined && isReadFrequently(list);
+	if (isFollowed && vms.some((vm) => isUnsettled(vm) && vm.state !== 'stopped')) return null;
+	const { verdict, incident } = evaluateHost(host, world);
+	if (verdict !== 'none' || incident) return null;
+	return Math.max(sweep.stopped_after, back_at, isFollowed ? 0 : checked_at, running_at);
+}
+
+/**
+ * Returns a new list for a host whose VMs show that it may have rebooted after `since`, or else
+ * null.
+ */
+export function listOfUnseenOutage(
+	{ host, name, since }: { readonly host: string; readonly name: string; readonly since: EpochMs },
+	onHost: readonly Vm[],
+	sweep: VmSweep,
+	world: World,
+): VmList | null {
+	const { stored, now } = world;
+	const last = vmListOf(host, stored);
+	const at = Math.max(sweep.at, Math.min(since + 1, now));
+	// A VM is no evidence if it has arrived on the host later, or if the last list explains its stop.
+	const isOfThisGap = (last?.back_at ?? 0) >= sweep.at;
+	const isExplained = (id: string) =>
+		last?.vms?.some((vm) => vm.id === id && (isDown(vm) || (isOfThisGap && !mustRun(vm))));
+	const evidence = onHost.filter(({ id, arrivedAt = 0 }) => arrivedAt < at && !isExplained(id));
+	const changed = evidence.filter(({ updatedAt = 0 }) => updatedAt >= since);
+	// A VM whose evacuation is stuck stays unchanged across a boot, because nova-compute skips it.
+	const running = evidence.filter((vm) => wasRunning(vm) && vmConditionOf(vm) !== 'moving');
+	const hasKeptRunning = running.some((vm) => !changed.includes(vm));
+	if (hasKeptRunning || !changed.some(isStoppedOrBroken)) return null;
+	// `stopped_after` is earlier than the gap only if the controllers have booted, as after a power cut.
+	// Otherwise a single stopped VM is weak evidence: its guest may have shut itself down.
+	const haveControllersBooted = sweep.stopped_after < sweep.at;
+	return {
+		version: 1,
+		name,
+		at,
+		stopped_after: since,
+		back_at: now,
+		unconfirmed_since: afterGapMs(at, now),
+		...leftOverFrom(last, host, world),
+		...(evaluateHost(host, world).maintenance && { is_planned: true }),
+		...(!haveControllersBooted && changed.length < 2 && { is_doubtful: true }),
+	};
+}

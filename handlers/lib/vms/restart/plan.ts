@@ -1,0 +1,131 @@
+/**
+ * Reads all that `restart-vms` and `evacuate_vms: auto` decide on for one host: once for the plan, and
+ * again for each batch.
+ */
+
+import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
+import type { Context } from '../../context.ts';
+import { deadDestinations } from '../../decide/gates/destinations.ts';
+import type { Nova } from '../../io/openstack/nova-client.ts';
+import type { Vm } from '../../model/openstack.ts';
+import { mapWithLimit } from '../../model/selection.ts';
+import type { StrayGuest } from '../../model/vm-list.ts';
+import type { World } from '../../model/world.ts';
+import type { Config } from '../../schema/files/config.ts';
+import {
+	type Decision,
+	decideRestart,
+	examineVm,
+	type MasakariProgress,
+	type Surroundings,
+} from '../decide/restart.ts';
+import type { DownVm, HostVms } from './down-vms.ts';
+import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
+import type { MasakariWork } from './masakari-work.ts';
+import { readMasakariState, readNewestLock } from './read-masakari.ts';
+import { type ReadBindings, readStrayBindings, type StrayBindings } from './stray-bindings.ts';
+
+export type RestartContext = Context & {
+	readonly config: Pick<Config, 'vmDisks'> & Partial<Pick<Config, 'capacity'>>;
+	/** Only an operator's own credentials can read ports and volumes. */
+	readonly nova: Nova & { readonly readBindings?: ReadBindings };
+	/** `--is-off` */
+	readonly isDeclaredOff: boolean;
+	/** `--vm` names VMs one by one, so it also takes those that are acknowledged. */
+	readonly takesAcknowledged: boolean;
+};
+
+export interface Step extends DownVm {
+	readonly decision: Decision;
+	readonly inNova: Vm | undefined;
+	/** The host that is up with an old copy of the VM. */
+	readonly oldCopyOn: string | undefined;
+	/** Where the VM may have a stray guest, and from which host it was evacuated then. */
+	readonly strayGuest?: { readonly source: string; readonly guest: StrayGuest } | undefined;
+	readonly strayBindings?: StrayBindings;
+}
+
+export const isAction = ({ decision }: Step): boolean => decision.kind !== 'leave';
+
+export interface HostPlan {
+	readonly of: HostVms;
+	readonly world: World;
+	readonly masakari: MasakariProgress;
+	readonly work: MasakariWork | undefined;
+	/** When Masakari set the newest lock that a VM of the host still has. */
+	readonly lockedAt: EpochMs | undefined;
+	/** Absent if no decision depends on it. */
+	readonly proof: FencingProof | undefined;
+	/** When its last reading has ended, which is that of the proof. */
+	readonly madeAt: UptimeSeconds;
+	readonly steps: readonly Step[];
+}
+
+/** Whether the VM has the metadata key by which its owner asks Masakari for an evacuation. */
+export const isHaEnabled = (
+	vm: Vm | undefined,
+	{ config: { capacity } }: RestartContext,
+): boolean =>
+	!!capacity && !!vm?.trueMetadataKeys?.includes(capacity.ha_enabled_instance_metadata_key);
+
+const isWantedByMasakari = (vm: Vm | undefined, context: RestartContext): boolean =>
+	context.config.capacity?.evacuate_all_instances !== false || isHaEnabled(vm, context);
+
+const maxBindingReadsAtOnce = 5;
+
+/** Decides on these VMs of one host. The proof is read last, so that it is fresh when they are moved. */
+export async function planHost(
+	of: HostVms,
+	down: readonly DownVm[],
+	surroundings: Surroundings,
+	context: RestartContext,
+): Promise<HostPlan> {
+	const [{ facts, list, reading }, { world }] = [of, surroundings];
+	const evacuations = reading?.evacuations ?? [];
+	const lockedAt = await readNewestLock(of, world, context);
+	const { progress: masakari, work } = await readMasakariState(of, lockedAt, world, context);
+	const services = { ok: true, byHost: surroundings.services } as const;
+	const hasDeadDestination = deadDestinations({ ...world, services }).some(
+		(host) => host !== facts.host,
+	);
+	const cases = down.map((one) => {
+		const { shown, ...details } = examineVm(one.vm, of, surroundings);
+		const vmCase = {
+			...shown,
+			masakari,
+			hasDeadDestination,
+			isWanted: isWantedByMasakari(details.inNova, context),
+		};
+		return { vmCase, step: { ...one, ...details } };
+	});
+	// An evacuation binds ports and volumes anew, so only a start depends on them.
+	const strays = await mapWithLimit(cases, maxBindingReadsAtOnce, async ({ vmCase, step }) => {
+		const { readBindings } = context.nova;
+		if (!readBindings || decideRestart({ ...vmCase, isFenced: true }).kind !== 'start') return null;
+		const { id, on: host = list.name } = step.vm;
+		return await readStrayBindings({ id, host }, evacuations, readBindings);
+	});
+	const stepsIf = ({ isFenced }: { readonly isFenced: boolean }): Step[] =>
+		cases.map(({ vmCase, step }, i) => ({
+			...step,
+			...(strays[i] && { strayBindings: strays[i] }),
+			decision: decideRestart({ ...vmCase, isFenced, mayHaveStrayBindings: !!strays[i] }),
+		}));
+	const needsProof = stepsIf({ isFenced: false }).some(
+		({ decision }) => decision.kind === 'leave' && decision.obstacle === 'unfenced',
+	);
+	const proof =
+		needsProof || context.isDeclaredOff
+			? await readFencingProof({ host: facts.host, name: list.name }, context)
+			: undefined;
+	return {
+		of,
+		world,
+		masakari,
+		work,
+		lockedAt,
+		proof,
+		madeAt: context.clock.uptime(),
+		steps: stepsIf({ isFenced: isProven(proof) }),
+	};
+}

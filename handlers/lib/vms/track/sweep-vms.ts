@@ -1,0 +1,96 @@
+/** Searches Nova for hosts that have booted while no controller observed them. */
+
+import type { Context } from '../../context.ts';
+import { evaluateHost } from '../../decide/host/evaluate.ts';
+import { hostsOfConsul } from '../../decide/network/masakari-names.ts';
+import { type Nova, type NovaFailure, stoppedVmsPerPage } from '../../io/openstack/nova-client.ts';
+import { putAnnotation, readStored } from '../../kv/store.ts';
+import { rekeyByHost } from '../../model/host-match.ts';
+import { hostIdOf } from '../../model/names.ts';
+import { stoppedStatuses, type Vm } from '../../model/openstack.ts';
+import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
+import { vmListOf } from '../../model/stored-vm-lists.ts';
+import type { VmSweep } from '../../model/vm-list.ts';
+import { isSameJson, type World } from '../../model/world.ts';
+import { failureReasonOf } from '../../observe/nova.ts';
+import { storedSweep, sweepKey } from '../decide/sweep.ts';
+import {
+	currentSweep,
+	listOfUnseenOutage,
+	type SweepProgress,
+	unaccountedSince,
+	withSweepProgress,
+} from '../decide/unseen-outages.ts';
+import { updateVmList } from './update-vm-list.ts';
+
+type SweepContext = Context & { readonly nova: Nova };
+
+/** Returns the monitored hosts with a stopped VM that none of our lists accounts for. */
+function suspectsAmong(vms: readonly Vm[], sweep: VmSweep, world: World) {
+	const lastStops = new Map<string, { name: string; at: number }>();
+	for (const { host: name, status, updatedAt: at = 0 } of vms)
+		if (name && stoppedStatuses.includes(status) && at > (lastStops.get(hostIdOf(name))?.at ?? 0))
+			lastStops.set(hostIdOf(name), { name, at });
+	const monitored = hostsOfConsul(world);
+	return [...rekeyByHost(lastStops, monitored)].flatMap(([host, { name, at }]) => {
+		const since = monitored.has(host) ? unaccountedSince(host, sweep, world) : null;
+		return since !== null && at >= since ? [{ host, name, since }] : [];
+	});
+}
+
+/** Gives a list to each host of these VMs that has booted. Returns whether any has, or may have. */
+async function listBootedHosts(
+	vms: readonly Vm[],
+	sweep: VmSweep,
+	world: World,
+	context: SweepContext,
+): Promise<boolean> {
+	const suspects = suspectsAmong(vms, sweep, world);
+	const listIfBooted = async (suspect: (typeof suspects)[number]) => {
+		if (context.clock.uptime() > context.requestStartDeadline) return true;
+		const onHost = await context.nova.readVms(suspect.name);
+		const list = onHost.ok && listOfUnseenOutage(suspect, onHost.value, sweep, world);
+		if (!list) return list !== null;
+		// This check has just dated a list that still has stopped VMs, so its index in KV is a new one.
+		const last = vmListOf(suspect.host, world.stored);
+		const stored = last ? await readStored(context) : world.stored;
+		if (vmListOf(suspect.host, stored)?.at === last?.at)
+			await updateVmList(
+				{ facts: evaluateHost(suspect.host, world), list },
+				{ ...world, stored },
+				context,
+			);
+		return true;
+	};
+	return (await mapWithLimit(suspects, maxParallelRequests, listIfBooted)).some(Boolean);
+}
+
+const progressAfter = (failure: NovaFailure): SweepProgress => ({
+	kind: failureReasonOf(failure) === 'refused' ? 'refused' : 'unanswered',
+});
+
+async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
+	const { nova, clock } = context;
+	const services = await nova.readServices();
+	if (!services.ok) return progressAfter(services);
+	if (!services.value.some(({ isUp }) => isUp)) return { kind: 'unanswered' } as const;
+	let [marker, hasFoundHost] = [sweep.marker, false];
+	do {
+		const page = await nova.readStoppedVms(sweep.stopped_after, marker);
+		if (!page.ok) return progressAfter(page);
+		if (await listBootedHosts(page.value, sweep, world, context)) hasFoundHost = true;
+		marker = page.value.length === stoppedVmsPerPage ? page.value.at(-1)?.id : undefined;
+	} while (marker && clock.uptime() <= context.requestStartDeadline);
+	return { kind: 'read', marker, hasFoundHost } as const;
+}
+
+/** Goes on with the search after an observation gap, for as many pages as the time allows. */
+export async function sweepForStoppedVms(world: World, context: Context): Promise<void> {
+	const { nova } = context;
+	const sweep = nova && currentSweep(world);
+	if (!nova || !sweep) return;
+	const progress = await readPages(sweep, world, { ...context, nova });
+	const next = withSweepProgress(sweep, progress, world.now);
+	if (!isSameJson(next, storedSweep(world)))
+		await putAnnotation(context, world.stored, 'vm-sweep', sweepKey, next);
+}
