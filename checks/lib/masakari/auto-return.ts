@@ -1,6 +1,6 @@
 /** Starts the return to service of hosts that are back, and reports the returns that do not end. */
 
-import { recordInService, returnToService, storedBaseline } from '#core/act/return/return-host.ts';
+import { recordInService, storedBaseline, undoRecovery } from '#core/act/return/return-host.ts';
 import { mayAutoReturn, mayBePartlyReturned } from '#core/act/return/return-steps.ts';
 import type { Context } from '#core/context.ts';
 import { disabledByOperator } from '#core/decide/host/disabled.ts';
@@ -24,7 +24,7 @@ export async function autoReturnHosts(
 		const { name } = host;
 		if (!mayAutoReturn(name.toLowerCase(), stored, context.clock.now())) continue;
 		const logProgress = (text: string) => context.log('info', text, { host: name });
-		const next = await returnToService(host, stored, context, logProgress, 'itself');
+		const next = await undoRecovery(host, stored, context, logProgress, 'itself');
 		if (next.kind === 'done') continue;
 		findings.push(finding('return-waits', levels.warning, { name, error: next.why }));
 	}

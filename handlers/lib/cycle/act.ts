@@ -34,7 +34,7 @@ import type { Incident } from '../model/incident.ts';
 import { isOwnNotification } from '../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import type { World } from '../model/world.ts';
-import { followRecovery, recordBaseline } from '../vms/track/follow.ts';
+import { followRecovery, recordBaselineAndStartVms } from '../vms/track/follow.ts';
 import { deleteOutdatedKeys } from './clean-up.ts';
 
 /** What a cycle did. */
@@ -138,10 +138,14 @@ async function actLocked(
 	};
 }
 
-/** Saves the baselines of a recovery step's hosts, and returns the errors. */
-function recordBaselines(step: RecoveryStep | undefined, world: World, context: Context) {
+/** Runs `recordBaselineAndStartVms` for each host of a recovery step, and returns the errors. */
+function recordBaselinesAndStartVms(
+	step: RecoveryStep | undefined,
+	world: World,
+	context: Context,
+) {
 	const steps = step?.kind === 'fence' ? [step] : step ? stepsByHost(step) : [];
-	return tryEach<RecoveryStep>(steps, (one) => recordBaseline(one, world, context));
+	return tryEach<RecoveryStep>(steps, (one) => recordBaselineAndStartVms(one, world, context));
 }
 
 const nothingDone: LockedResult = {
@@ -165,7 +169,7 @@ export async function takeRecoveryStep(
 	world: World,
 	context: Context,
 ): Promise<boolean> {
-	const baselines = recordBaselines(step, world, context);
+	const baselines = recordBaselinesAndStartVms(step, world, context);
 	const lock = await tryTakeLock(context);
 	const { backgroundFailures, attemptedFenceOrForceDown } = lock
 		? await actLocked({ steps: [step], world }, lock, context).finally(lock.release)
@@ -184,7 +188,7 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 	const { steps, world } = plan;
 	// The baseline is the host's state in Nova before Masakari changes it. It is read in parallel
 	// with the other steps, so that a slow Nova does not delay the recovery.
-	const baselines = recordBaselines(recoveryStepIn(steps), world, context);
+	const baselines = recordBaselinesAndStartVms(recoveryStepIn(steps), world, context);
 	const lookUpFailures = await tryEach(stepsOf(steps, 'adopt', 'look-up'), (step) =>
 		resolveAttempt(step, world, context),
 	);

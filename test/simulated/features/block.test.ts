@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { checkCeph } from '#checks/fencing/check-ceph.ts';
 import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
-import { returnToService } from '#core/act/return/return-host.ts';
+import { undoRecovery } from '#core/act/return/return-host.ts';
 import { addressToBlock } from '#core/decide/fencing/block.ts';
 import { type Plan, plan } from '#core/decide/plan.ts';
 import { withSharedFacts } from '#core/decide/shared-facts.ts';
@@ -67,7 +67,7 @@ async function evacuatedSandbox(): Promise<CephSandbox> {
 
 function tryReturn(sandbox: CephSandbox, changes = {}) {
 	const host = masakariOf(['n1']).hosts.get('n1') ?? assert.fail();
-	return returnToService(host, storedIn(sandbox), sandbox.open('c1', changes), () => {}, 'person');
+	return undoRecovery(host, storedIn(sandbox), sandbox.open('c1', changes), () => {}, 'person');
 }
 
 test('a host whose BMC fails is recorded, blocked, forced down and reported, in that order', async () => {

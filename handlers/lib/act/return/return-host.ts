@@ -118,7 +118,7 @@ const maxPasses = 3;
  * return. Without a baseline the host may have been disabled by an operator, so only the command
  * enables it.
  */
-export async function returnToService(
+export async function undoRecovery(
 	host: SegmentHost,
 	stored: Stored,
 	context: Context,

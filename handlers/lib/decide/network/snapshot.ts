@@ -106,7 +106,13 @@ export function decideSnapshot(
 		if (hasDisappeared) after.set(host, state === 'left' ? 'left' : 'vanished');
 	}
 	const { addresses, moving } = decideAddresses(previous, reading, probes, now);
-	const hosts: Record<SnapshotList, Record<string, string>> = structuredClone(emptySnapshot);
+	const hosts: Record<SnapshotList, Record<string, string>> = {
+		up: {},
+		down: {},
+		left: {},
+		vanished: {},
+		unknown: {},
+	};
 	for (const [host, state] of [...after].sort(([a], [b]) => (a < b ? -1 : 1))) {
 		hosts[state][host] = addresses[host] ?? '';
 	}

@@ -31,9 +31,10 @@ import { isTurnToRead, updateVmList } from './update-vm-list.ts';
 
 /**
  * Lists the VMs of a host that is about to be recovered, and saves its baseline. If Nova does not
- * answer, the recovery proceeds without them.
+ * answer, the recovery proceeds without them. Like every update of a list, this starts the VMs that
+ * `start_vms: auto` finds due.
  */
-export async function recordBaseline(
+export async function recordBaselineAndStartVms(
 	{ host: facts }: RecoveryStep,
 	world: World,
 	context: Context,

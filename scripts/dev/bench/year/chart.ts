@@ -1,6 +1,6 @@
 /** Draws the manual's chart of the year with one bond: a row for each configuration, and a bar for each kind of harm. */
 
-import type { Figures, Published } from './published.ts';
+import type { Figures, Published } from './figures.ts';
 
 export const chartFile = 'docs/year.svg';
 

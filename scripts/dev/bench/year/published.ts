@@ -6,27 +6,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { chartFile, drawChart } from './chart.ts';
 import type { Wiring } from './faults.ts';
+import { figuresOf, type Published } from './figures.ts';
 import type { Tally } from './tally.ts';
 
 export const publishedSeeds = [1, 2, 3];
 
 /** The paths are relative, because the bundle of this file lies elsewhere. It runs in the repository's root. */
 const figuresFile = 'scripts/dev/bench/year/published.json';
-
-function figuresOf(year: Tally) {
-	const tenths = (value: number) => Math.round(10 * value) / 10;
-	return {
-		downMinutes: Math.round(year.downMinutes),
-		needlessRestarts: tenths(year.needlessRestarts),
-		twiceMinutes: Math.round(year.twiceMinutes),
-		twoWritersMinutes: Math.round(year.twoWritersMinutes),
-		pages: Math.round(year.pages),
-	};
-}
-export type Figures = ReturnType<typeof figuresOf>;
-
-/** By the name of a row. */
-export type Published = Record<string, Partial<Record<Wiring, Figures>>>;
 
 export const readPublished = (): Published => JSON.parse(readFileSync(figuresFile, 'utf8'));
 
