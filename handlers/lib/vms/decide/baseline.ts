@@ -10,6 +10,7 @@ import { disabledByOperator, isSetByNovaCompute } from '../../decide/host/disabl
 import type { Baseline } from '../../model/annotations.ts';
 import type { ComputeService, SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
+import { awaitsListing, mustRun, type VmList } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 
 /**
@@ -33,6 +34,7 @@ export function isBaselineReadDue(host: string, { stored, now }: World): boolean
 /** Builds a baseline from Nova's answer. `previous` is the baseline that it replaces. */
 export function decideBaseline(
 	service: ComputeService,
+	list: VmList | undefined,
 	previous: Baseline | undefined,
 	at: EpochMs,
 	inMasakari?: SegmentHost,
@@ -41,11 +43,15 @@ export function decideBaseline(
 	const isDisabledByOperator =
 		!isEnabled && !defaultReasonPattern.test(reason ?? '') && !isSetByNovaCompute(reason);
 	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, previous);
+	// The baseline outlasts the list of VMs, and so can show which VM ran on several failed hosts. These
+	// are all VMs that must run, including those that are down now.
+	const running = list && !awaitsListing(list) && list.vms?.filter(mustRun).map(({ id }) => id);
 	return {
 		version: 1,
 		at,
 		...(disabled && { disabled }),
 		// One that is enabled despite its flag has been running VMs, and must get them again.
 		...(inMasakari?.reserved && !isEnabled && { was_reserved: true }),
+		...(running && { running, is_copy: true }),
 	};
 }

@@ -48,7 +48,7 @@ export async function recordBaselineAndStartVms(
 	const { stored, now, masakari } = world;
 	const previous = stored.annotations.before[host]?.value;
 	const inMasakari = masakari?.ok ? masakari.hosts.get(host) : undefined;
-	const baseline = decideBaseline(service, previous, now, inMasakari);
+	const baseline = decideBaseline(service, read.list, previous, now, inMasakari);
 	await putAnnotation(context, stored, 'before', host, baseline);
 }
 

@@ -170,7 +170,7 @@ test('the baseline of a host without power is read before anything is sent to Ma
 	sandbox.nova.vms = { n1: [vm('a', 'ACTIVE')] };
 	await sandbox.runCycles(2);
 	assert.deepEqual([sandbox.requests().at(-1), sandbox.posts], ['Nova: n1 down', []]);
-	assert.ok(storedIn(sandbox).annotations.before['n1']);
+	assert.deepEqual(storedIn(sandbox).annotations.before['n1']?.value.running, ['a']);
 });
 
 test('a host that an operator had disabled is not returned, even if Masakari overwrote the reason', async () => {
