@@ -151,7 +151,7 @@ test('the return of a host that was disabled before its recovery is refused', ()
 
 test("before a recovery, a reason that merely mentions Masakari counts as an operator's", () => {
 	const disabledInBaseline = (disabledReason: string | null) =>
-		decideBaseline({ ...disabled, disabledReason }, undefined, now).disabled;
+		decideBaseline({ ...disabled, disabledReason }, undefined, undefined, now).disabled;
 	assert.deepEqual(disabledInBaseline('Masakari test, keep out'), {
 		reason: 'Masakari test, keep out',
 	});
@@ -161,7 +161,7 @@ test("before a recovery, a reason that merely mentions Masakari counts as an ope
 test("nova-compute's own disabling is not an operator's, before or after a recovery", () => {
 	const reason = 'AUTO: Connection to libvirt lost: 1';
 	const selfDisabled = { ...disabled, disabledReason: reason };
-	assert.equal(decideBaseline(selfDisabled, undefined, now).disabled, undefined);
+	assert.equal(decideBaseline(selfDisabled, undefined, undefined, now).disabled, undefined);
 	const host = {
 		uuid: 'u',
 		name: 'n1',
