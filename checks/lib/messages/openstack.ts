@@ -22,6 +22,7 @@ import {
 	type Templates,
 	validateAsAgent,
 } from './parts.ts';
+import { queueMessages } from './queues.ts';
 
 /** The next step after a refused notification, by HTTP status. */
 const refusalSteps: Readonly<Record<number, ReturnType<typeof run>>> = {
@@ -74,6 +75,7 @@ const tokenFaultMessages = {
 };
 
 export const openStackMessages: Templates<OpenStackFindingFacts> = {
+	...queueMessages,
 	'masakari-unreadable': ({ rejected, found_by_check: isFoundByCheck }) => {
 		const outlook = 'If that is so on every controller, no failed host is evacuated.';
 		if (isFoundByCheck)

@@ -4,7 +4,8 @@ import { capitalize, countText, type Message, shellQuote } from '#core/messages/
 import { timers } from '#core/model/timers.ts';
 import type { VmList } from '#core/model/vm-list.ts';
 import { groupNamesText } from './groups.ts';
-import { emptyQueueStep, ensureOffStep, sentences } from './parts.ts';
+import { ensureOffStep, sentences } from './parts.ts';
+import { keptQueueText } from './queues.ts';
 import { vmOutcomeText, vmsRunText } from './vms.ts';
 
 /** A host that its recovery has left out of service. */
@@ -20,6 +21,7 @@ export interface ReturnFacts {
 	/** Somebody else has evacuated these hosts, which are still down, so no proof shows that they are off. */
 	readonly unreported: readonly string[];
 	readonly hasFencing: boolean;
+	readonly deletesQueues: boolean;
 	/** `return_to_service: auto` is at work. */
 	readonly returnsHosts: boolean;
 	/** The VMs of the hosts that are back. */
@@ -35,7 +37,7 @@ const maxHostsLength = 700;
 /** Completes a text with what has become of the VMs, and with the step that returns hosts to service. */
 export function withReturnStep(
 	head: string,
-	{ unreturned, unreported, hasFencing, returnsHosts, vms }: ReturnFacts,
+	{ unreturned, unreported, hasFencing, deletesQueues, returnsHosts, vms }: ReturnFacts,
 ): Message {
 	const text = sentences(
 		head,
@@ -43,7 +45,10 @@ export function withReturnStep(
 			? vmsRunText(vms, 'On the hosts that are up again')
 			: vmOutcomeText(vms),
 		unreported.length > 0 &&
-			`Not fenced: ${groupNamesText(unreported.toSorted())}. ${capitalize(ensureOffStep('each'))} ${capitalize(emptyQueueStep('HOST'))}`,
+			`Not fenced: ${groupNamesText(unreported.toSorted())}. ${capitalize(ensureOffStep('each'))}`,
+		!deletesQueues &&
+			(unreported.length > 0 || unreturned.some(({ isDown }) => isDown)) &&
+			keptQueueText("each host's queue"),
 	);
 	if (unreturned.length === 0) return { text, fix: null };
 	const names = unreturned.map(({ name }) => name).sort();
@@ -53,15 +58,12 @@ export function withReturnStep(
 	const warning = unreturned.some(({ isUnfenced }) => isUnfenced)
 		? 'make sure that each evacuated host is off before you repair its links, or its VMs run twice. Then, '
 		: '';
-	const queues = isAnyDown
-		? ' Before they boot, purge their queues in RabbitMQ: the command below says how and why, with --dry-run.'
-		: '';
 	const condition = isAnyDown
 		? `once the hosts are repaired${hasFencing ? '' : ' and up'}`
 		: 'if the hosts are fit to run VMs';
 	return {
 		fix,
-		text: `${text} Still out of service: ${countText(names.length, 'host')}.${returnsHosts && !isAnyDown ? ` ${autoReturnText('each')}` : ''}${queues} Next: ${warning}${condition}, run: ${fix}`,
+		text: `${text} Still out of service: ${countText(names.length, 'host')}.${returnsHosts && !isAnyDown ? ` ${autoReturnText('each')}` : ''} Next: ${warning}${condition}, run: ${fix}`,
 	};
 }
 

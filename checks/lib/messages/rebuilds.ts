@@ -1,7 +1,8 @@
 /** Says why a rebuild in Nova will not end, and what ends it. `restart-vms` and the alerts print the same words. */
 
-import { nameListText, purgeQueuesText, shellQuote } from '#core/messages/text.ts';
+import { nameListText, shellQuote } from '#core/messages/text.ts';
 import type { HangingRebuild } from '../model/finding-facts.ts';
+import { deleteQueuesText } from './queues.ts';
 
 export const resetCommand = (id: string) => `openstack server set --state error ${shellQuote(id)}`;
 export const evacuateCommand = (id: string) =>
@@ -27,7 +28,7 @@ export function hangingRebuildTexts(
 	if (queues.length > 0)
 		return [
 			`its request probably waits in the queue of a host that failed just then: ${nameListText(queues)}. That host would carry it out when it boots.`,
-			`first, ${purgeQueuesText(queues)}. Then ${reset}`,
+			`first, ${deleteQueuesText(queues)}. Then ${reset}`,
 		];
 	return [
 		'its rebuild hangs in Nova, and no host has begun this attempt.',

@@ -92,6 +92,8 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'certificate-ends': foretells('check'),
 	'certificate-unreadable': foretells('check'),
 	'credentials-end': foretells('check'),
+	'queues-unseen': foretells('check', apiRestartSeconds),
+	'queues-undeleted': foretells('check', apiRestartSeconds),
 	'failure-series': foretells('cycle'),
 	'disk-full': foretells('kv'),
 	'configuration-differs': foretells('cycle', rolloutSeconds),

@@ -34,6 +34,7 @@ import type { Incident } from '../model/incident.ts';
 import { isOwnNotification } from '../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import type { World } from '../model/world.ts';
+import { hasLeftItsQueue } from '../vms/decide/dead-queues.ts';
 import { followRecovery, recordBaselineAndStartVms } from '../vms/track/follow.ts';
 import { deleteOutdatedKeys } from './clean-up.ts';
 
@@ -75,6 +76,19 @@ interface LockedResult extends Omit<ActResult, 'isLeftToAnotherRun'> {
 	readonly backgroundFailures: Promise<readonly string[]>;
 }
 
+/** A reported host may boot by itself within a minute, so its queue does not wait for the next check. */
+async function startQueueDeletion(
+	step: StepOf<'notify'>,
+	accepted: readonly string[],
+	world: World,
+	context: Context,
+) {
+	const names = stepsByHost(step).flatMap(({ host: { host, name, incident } }) =>
+		accepted.includes(host) && hasLeftItsQueue(host, incident, world) ? name : [],
+	);
+	if (names.length > 0) await context.startQueueDeletion?.(names);
+}
+
 /**
  * Runs the steps that need the lock, in this order:
  *
@@ -103,6 +117,8 @@ async function actLocked(
 	const recovery = recoveryStepIn(steps);
 	const notification =
 		recovery?.kind === 'notify' ? await notify(recovery, world, lock, context) : null;
+	if (recovery?.kind === 'notify')
+		await startQueueDeletion(recovery, notification?.accepted ?? [], world, context);
 	const started =
 		recovery?.kind === 'fence'
 			? await startFencingRound(recovery, world, lock, context)

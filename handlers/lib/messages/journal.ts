@@ -44,6 +44,10 @@ export const journalTexts = {
 		isAccepted
 			? `starting the VM ${vmNameText(vm)}`
 			: `Nova has not started the VM ${vmNameText(vm)}`,
+	queueDeletion: (name: string, error: string | undefined) =>
+		error
+			? `the queue of ${name} in RabbitMQ was not deleted: ${error}`
+			: `${name} has no queue in RabbitMQ now`,
 	poweringOff: (name: string) => `powering ${name} off`,
 	returnedEarly: (name: string) => `${name} is running again before its evacuation has ended`,
 	poweringOffAgain: (name: string) => `powering ${name} off again, until its evacuation has ended`,

@@ -95,6 +95,7 @@ export const reasons = {
 	// Masakari and Nova
 	noNotification: (answer: string) => `the response contains no valid notification: ${answer}`,
 	recentHeartbeat: 'its last heartbeat to Nova is too recent',
+	rabbitmqIsSlow: 'RabbitMQ does not answer in time',
 	vmSkipped: (vm: string) => `${vmNameText(vm)} (not moved)`,
 	vmStoppedByMasakari: (vm: string) =>
 		`${vmNameText(vm)} (Masakari has moved it, and then stopped it)`,

@@ -159,21 +159,6 @@ type Named = { readonly name: string };
 const blocklistEntry = (address: string): string =>
 	`${shellQuote(address.includes(':') ? `[${address}]` : address)}:0/0`;
 
-/** openstack-ansible gives Nova the virtual host `nova` or `/nova`, and most other installations use `/`. */
-const novaVhost = `"$(rabbitmqctl -s list_vhosts | grep -Ex '/?nova' || echo /)"`;
-
-/** The step that deletes the requests which wait for these hosts. kolla-ansible has `rabbitmqctl` only in a container. */
-export function purgeQueuesText(names: readonly string[]): string {
-	const queues = names.map((name) => shellQuote(`compute.${name}`));
-	const forEach = (command: (queue: string) => string) =>
-		queues.length === 1
-			? command(queues.join())
-			: `for q in ${queues.join(' ')}; do ${command('$q')}; done`;
-	const anywhere = forEach((queue) => `rabbitmqctl purge_queue ${queue} -p ${novaVhost}`);
-	const kolla = forEach((queue) => `docker exec rabbitmq rabbitmqctl purge_queue ${queue}`);
-	return `on a node of RabbitMQ, run \`${anywhere}\`, or with kolla-ansible \`${kolla}\``;
-}
-
 /**
  * Commands that several messages suggest. Capitals are placeholders for the operator to fill in.
  */

@@ -78,6 +78,8 @@ export interface Settings
 	readonly masakariWaitMs?: number;
 	/** `masakari.retrying_engines`. Only commands use it, and it is not part of the digest. */
 	readonly retryingEngines?: number;
+	/** The configuration has the section `rabbitmq`. It is not part of the digest. */
+	readonly deletesQueues?: true;
 }
 
 /** Returns the longer of `storm.recover_after` and `fencing.block_after`, or 0 if neither is set. */

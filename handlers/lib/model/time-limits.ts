@@ -76,6 +76,7 @@ export const handlerLimits = {
 		masakariGetMs: timersMs.busyNovaResponse,
 	},
 	fenceCeph: { ...defaultLimits, deadlineSeconds: timers.cephTimeout },
+	deleteQueues: { ...defaultLimits, deadlineSeconds: 60 },
 	/** One round of `evacuate_vms: auto`. Whatever it leaves undone, the next one does. */
 	evacuateVms: {
 		...defaultLimits,

@@ -33,6 +33,7 @@ import { openMasakari } from '../io/openstack/masakari-client.ts';
 import { openNova } from '../io/openstack/nova-client.ts';
 import { openNovaRecord } from '../io/openstack/nova-record.ts';
 import { openSlownessRecord } from '../io/openstack/slowness-record.ts';
+import { openRabbitmq } from '../io/rabbitmq/rabbitmq-client.ts';
 import { openDeviceLocks } from '../kv/device-lock.ts';
 import { readStored } from '../kv/store.ts';
 import { hostIdOf, hostNameOfNode } from '../model/names.ts';
@@ -167,6 +168,11 @@ export async function openContextWith(
 				waitMs,
 			),
 		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),
+		...(config.rabbitmq && {
+			rabbitmq: openRabbitmq(config.rabbitmq, signal),
+			startQueueDeletion: (names) =>
+				startDetached('handlers/delete-queues', ['--config', config.file, '--', ...names]),
+		}),
 		requestForecast: (names) => requestForecast(config.cacheDir, names, systemClock.now()),
 		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
 		readOwnDisks: () => readForecastOfOwnDisks(config.cacheDir, systemClock.now()),

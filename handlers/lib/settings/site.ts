@@ -133,6 +133,32 @@ const nova = section({
 	resumes_guests: deprecated(hostNames, checkedByPlaybook),
 });
 
+const apiAddress = describedText('an address such as http://10.0.0.10:15672');
+
+const rabbitmq = section({
+	url: setting(
+		plain<string | readonly string[]>({
+			...apiAddress,
+			type: ['string', 'array'],
+			items: apiAddress,
+			minItems: 1,
+		}),
+		{
+			description:
+				"The address of RabbitMQ's management API, through which the controllers [delete a dead host's queue](../queues.md). If Nova's cells have brokers of their own, give a list with one address for each. Without this section, a repaired host carries out old requests, and can start a VM that runs elsewhere.",
+		},
+	),
+	username: setting(text("a user's name"), {
+		default: 'hostmonitor',
+		description: 'The user in RabbitMQ. It needs no right to read or publish a message.',
+	}),
+	password_file: setting(pathOf('a file that contains only the password'), {
+		default: '/etc/hostmonitor/rabbitmq.password',
+		description: "The file with that user's password.",
+	}),
+	ca_file: tlsKeys('RabbitMQ').ca_file,
+});
+
 /** The input of the capacity forecast, and so of `storm.recover_after`, that no API exposes. */
 const room = section({
 	evacuate_all_instances: setting(boolean, {
@@ -261,6 +287,7 @@ export const siteSettings = section({
 	networks,
 	masakari,
 	nova,
+	rabbitmq,
 	// Code uses the names that these options have in masakari.conf and nova.conf.
 	room: { ...room, keepsNames: true },
 	kv_prefix: setting(plain({ ...kvPrefix, maxLength: maxNameLength }), {

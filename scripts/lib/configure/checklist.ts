@@ -18,6 +18,7 @@ import {
 	quorumPoint,
 } from './checklist/monitoring.ts';
 import type { ChecklistFacts } from './checklist/point.ts';
+import { queuesPoint } from './checklist/queues.ts';
 import { retriesPoint } from './checklist/retries.ts';
 import { waitPoint } from './checklist/wait.ts';
 
@@ -33,6 +34,7 @@ const pointsByName = {
 	capacity: capacityPoint,
 	wait: waitPoint,
 	retries: retriesPoint,
+	queues: queuesPoint,
 	checks: checksPoint,
 	quorum: quorumPoint,
 	downtime: downtimePoint,

@@ -19,7 +19,7 @@ import { pausesInForce, type World } from '#core/model/world.ts';
 import { isLostNotification } from '#core/vms/restart/masakari-work.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { lostEvacuationRefusal } from './return-lost.ts';
-import { readWaitingStartRefusal } from './return-queue.ts';
+import { deleteQueueBeforeBoot, type KeptQueue } from './return-queue.ts';
 
 /**
  * - `needless`: the host needs no power-on, and can be returned to service.
@@ -27,10 +27,12 @@ import { readWaitingStartRefusal } from './return-queue.ts';
  * - `is-on`: its BMC reports on, so it may be booting.
  * - `outlet-is-on`: its PDU gives it power, but the host may stay off until its BMC has started.
  * - `needs-consent`: it is to be power-cycled, and the operator has not agreed yet.
+ * - `keeps-queue`: it may carry out old requests when it boots, and the operator has not accepted that.
  * - `wait`: the obstacle may pass. `refuse`: an operator has to act first.
  */
 export type PowerStep =
 	| { readonly kind: 'needless' | 'switched' | 'is-on' | 'outlet-is-on' | 'needs-consent' }
+	| { readonly kind: 'keeps-queue'; readonly queue: KeptQueue }
 	| { readonly kind: 'wait' | 'refuse'; readonly why: string };
 
 /**
@@ -139,12 +141,13 @@ export async function takePowerStep(
 	operator: OperatorContext,
 	{
 		mayPowerCycle,
-		isQueueEmpty,
+		mayKeep,
 		starting,
 		isDryRun = false,
 	}: {
 		readonly mayPowerCycle: boolean;
-		readonly isQueueEmpty: boolean;
+		/** Whether the operator has accepted a boot with this queue. */
+		readonly mayKeep: (queue: KeptQueue) => boolean;
 		readonly isDryRun?: boolean;
 		readonly starting: StartingHosts;
 	},
@@ -168,11 +171,11 @@ export async function takePowerStep(
 		);
 	if (power.kind === 'on' && !needsPowerCycle)
 		return wait('it has power, but is not back. Check its console and its links.');
-	const danger = isQueueEmpty ? null : await readWaitingStartRefusal(host, world, operator);
+	const queue = await deleteQueueBeforeBoot(host, world, operator, { isDryRun });
 	// This is read last, so that it is fresh at the power-on.
 	const objection = await readMovingObjection(host, world, operator);
 	if (objection !== null) return wait(`it is not started yet, because ${objection}`);
-	if (danger !== null) return refuse(danger);
+	if (queue && !mayKeep(queue)) return { kind: 'keeps-queue', queue };
 
 	if (power.kind === 'on') {
 		const cycleRefusal = powerCycleRefusal(host, world);

@@ -8,6 +8,7 @@ import type { World } from '#core/model/world.ts';
 import type { Result } from '../cli/command.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { type PowerStep, takePowerStep } from './return-power.ts';
+import { keptQueueWarning } from './return-queue.ts';
 
 const stepTexts: Readonly<Record<PowerStep['kind'], string>> = {
 	needless: 'is up, and would be returned to service if Nova and Masakari allow that.',
@@ -15,6 +16,7 @@ const stepTexts: Readonly<Record<PowerStep['kind'], string>> = {
 	'is-on': 'has power, so the command would wait for its boot.',
 	'outlet-is-on': 'has power at its outlet, so the command would wait for its BMC.',
 	'needs-consent': 'is blocked in Ceph, and would be power-cycled without a shutdown.',
+	'keeps-queue': 'would be switched on only if you agree:',
 	wait: 'would have to wait:',
 	refuse: 'would be refused:',
 };
@@ -23,13 +25,13 @@ export async function previewReturn(
 	hosts: readonly string[],
 	world: World,
 	operator: OperatorContext,
-	{ powersOn, isQueueEmpty }: { readonly powersOn: boolean; readonly isQueueEmpty: boolean },
+	{ powersOn, yes }: { readonly powersOn: boolean; readonly yes: boolean },
 ): Promise<Result> {
 	const readStep = async (host: string): Promise<PowerStep> => {
 		if (powersOn)
 			return takePowerStep(host, world, operator, {
 				mayPowerCycle: false,
-				isQueueEmpty,
+				mayKeep: ({ hasFailed }) => yes && !hasFailed,
 				isDryRun: true,
 				starting: new Map(),
 			});
@@ -41,9 +43,10 @@ export async function previewReturn(
 		host,
 		...(await readStep(host)),
 	}));
-	const output = steps.map(
-		(step) => `${step.host} ${stepTexts[step.kind]}${'why' in step ? ` ${step.why}` : ''}`,
-	);
+	const output = steps.map((step) => {
+		const why = 'queue' in step ? keptQueueWarning(step.queue) : 'why' in step && step.why;
+		return `${step.host} ${stepTexts[step.kind]}${why ? ` ${why}` : ''}`;
+	});
 	const refused = steps.filter(({ kind }) => kind === 'refuse').map(({ host }) => host);
 	return refused.length === 0
 		? { output }

@@ -1,73 +1,60 @@
-/**
- * What `return` says about the requests that may wait for a host in RabbitMQ (`vms/decide/old-requests.ts`).
- * hostmonitor can neither read nor empty a queue, so it warns before each boot, and refuses a power-on
- * if Nova shows a start that no host has taken.
- */
+/** Deletes the queue of an evacuated host before `return --power-on` starts it (`vms/decide/dead-queues.ts`). */
 
+import { deleteQueuesText } from '#checks/messages/queues.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
-import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { nameListText, purgeQueuesText } from '#core/messages/text.ts';
-import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
+import { countOldCopies } from '#core/decide/incident/evacuations.ts';
+import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
+import { nameListText } from '#core/messages/text.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
-import { unconfirmedSinceMs } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
-import { hasWaitingStart } from '#core/vms/decide/old-requests.ts';
+import { readServices } from '#core/observe/nova.ts';
+import { hostsWithUnseenQueues } from '#core/vms/decide/dead-queues.ts';
+import { deleteQueues } from '#core/vms/track/delete-queues.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 
-const nameInNova = (host: string, world: World): string =>
-	nameInMasakari(host, world) ?? vmListOf(host, world.stored)?.name ?? host;
-
-/** Returns the ids of the VMs that have moved, and that the host would start. Without Nova, none are known. */
-async function readWaitingStarts(host: string, world: World, operator: OperatorContext) {
-	const { nova } = withLongNovaTimeout(operator);
-	const records = await nova?.readEvacuations(nameInNova(host, world));
-	if (!nova || !records?.ok) return [];
-	const list = vmListOf(host, world.stored);
-	const moves = records.value.filter(({ status }) => status === 'done');
-	const waiting = await mapWithLimit(moves, maxParallelRequests, async (record) => {
-		const log = await nova.readActions(record.vm);
-		// Without a list, the outage may have begun at any time.
-		const outageAt = list ? unconfirmedSinceMs(list) : 0;
-		return log.ok && hasWaitingStart(record, log.value, outageAt) ? [record.vm] : [];
-	});
-	return [...new Set(waiting.flat())];
+/** Why a host may still have its queue. `hasFailed`: the configuration promises the deletion. */
+export interface KeptQueue {
+	readonly name: string;
+	readonly cause: string;
+	readonly hasFailed: boolean;
 }
 
-const waitingStartText = (vms: readonly string[]): string =>
-	`a start of the VM ${nameListText(vms)} may wait in its queue, and would give that VM a second guest.`;
+export const keptQueueWarning = ({ name, cause }: KeptQueue): string =>
+	`it may still have its queue in RabbitMQ, because ${cause}. At its boot, it could then start or stop VMs that run elsewhere. To delete the queue, ${deleteQueuesText([name])}.`;
 
-/**
- * Returns no line if all these hosts are back. nova-compute reads its queue even while it is forced down.
- * `--yes` may only be meant for a power cycle, so with it the waiting starts are still named.
- */
-export async function readQueueWarnings(
-	hosts: readonly string[],
+/** A host that is only held keeps its queue. Nova is asked too, because an operator may have evacuated it just now. */
+async function wasReportedOrEvacuated(
+	host: string,
+	name: string,
 	world: World,
 	operator: OperatorContext,
-	{ isQueueEmpty }: { readonly isQueueEmpty: boolean },
-): Promise<string[]> {
-	const down = hosts.filter((host) => evaluateHost(host, world).verdict !== 'none');
-	if (down.length === 0) return [];
-	const purge = purgeQueuesText(down.map((host) => nameInNova(host, world)));
-	const lines = [
-		`${nameListText(down)}: warning: a host that boots carries out the requests that have waited for it, even if their VMs have moved. Such a VM can get a second guest, or be stopped. Before the boot, ${purge}.`,
-	];
-	for (const host of isQueueEmpty ? down : []) {
-		const vms = await readWaitingStarts(host, world, operator);
-		if (vms.length > 0)
-			lines.push(`${host}: warning: unless you have done that, ${waitingStartText(vms)}`);
-	}
-	return lines;
+) {
+	if (unreturnedIncident(host, world.stored)?.state === 'notified') return true;
+	const records = await withLongNovaTimeout(operator).nova?.readEvacuations(name);
+	return !!records?.ok && countOldCopies(records.value) > 0;
 }
 
-/** Returns the refusal for a host that would start a VM which has moved, or null if Nova shows none. */
-export async function readWaitingStartRefusal(
+/** Returns null if the host has no queue that could do harm. A dry run only tests the login. */
+export async function deleteQueueBeforeBoot(
 	host: string,
 	world: World,
 	operator: OperatorContext,
-): Promise<string | null> {
-	const vms = await readWaitingStarts(host, world, operator);
-	if (vms.length === 0) return null;
-	return `${waitingStartText(vms)} First, ${purgeQueuesText([nameInNova(host, world)])}. Then run this command again with --yes.`;
+	{ isDryRun }: { readonly isDryRun: boolean },
+): Promise<KeptQueue | null> {
+	const name = nameInMasakari(host, world) ?? vmListOf(host, world.stored)?.name ?? host;
+	if (!(await wasReportedOrEvacuated(host, name, world, operator))) return null;
+	const { rabbitmq, nova, log } = withLongNovaTimeout(operator);
+	if (!rabbitmq)
+		return { name, cause: 'the configuration has no section rabbitmq', hasFailed: false };
+	const failed = (cause: string) => ({ name, cause, hasFailed: true });
+	const error = !isDryRun && (await deleteQueues([name], { rabbitmq, log })).get(name);
+	if (error) return failed(`its deletion has failed (${error})`);
+	const listed = await rabbitmq.readQueueHosts();
+	if (!listed.ok) return failed(`the queues cannot be listed (${listed.error})`);
+	const services = nova && (await readServices(nova, world));
+	const unseen = hostsWithUnseenQueues(listed.names, { ...world, services });
+	return unseen.length > 0
+		? failed(`hostmonitor's login does not see all queues, such as that of ${nameListText(unseen)}`)
+		: null;
 }

@@ -63,7 +63,10 @@ function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): Even
 	const found = finding('host-reported', levels.warning, { name, uuid, status: 'finished', vms });
 	const recovery = withRefences(host, incident, stored);
 	const wasMigrated = !!list && list.at <= opened_at && movedVmsOf(list).length > 0 && !list.moves;
-	const wording = recoveredWording(recovery, { wasMigrated });
+	const wording = recoveredWording(recovery, {
+		wasMigrated,
+		deletesQueues: world.settings.deletesQueues === true,
+	});
 	const harm = sentences(
 		unservedVmsText(unserved.filter(({ source }) => source === host)),
 		otherDamageText([list]),

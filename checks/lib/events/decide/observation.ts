@@ -20,6 +20,7 @@ export interface ObservedHosts {
 	/** A network that could not be read is back, but not for long enough. */
 	readonly hasRecentGap: boolean;
 	readonly hasFencing: boolean;
+	readonly deletesQueues: boolean;
 	/** `return_to_service: auto` is at work. */
 	readonly returnsHosts: boolean;
 }
@@ -50,6 +51,7 @@ export const returnFactsOf = (names: readonly string[], hosts: ObservedHosts): R
 		(host) => !hosts.summaryOf(host).isUp && !hosts.summaryOf(host).unreturned,
 	),
 	hasFencing: hosts.hasFencing,
+	deletesQueues: hosts.deletesQueues,
 	returnsHosts: hosts.returnsHosts,
 	vms: names.map(hosts.summaryOf).flatMap(({ isUp, vms }) => (isUp ? [vms] : [])),
 });

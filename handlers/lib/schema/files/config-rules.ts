@@ -110,6 +110,22 @@ function* masakariProblems(source: OperatorFile): Generator<Problem> {
 	}
 }
 
+function* rabbitmqProblems(source: OperatorFile): Generator<Problem> {
+	const url = valueAt(source.value, '/rabbitmq/url');
+	if (url === undefined && source.keysAt('/rabbitmq').length > 0)
+		yield {
+			path: '/rabbitmq',
+			message: "has no url. Set it to the address of RabbitMQ's management API",
+		};
+	if (
+		[url].flat().some((text) => typeof text === 'string' && text !== '' && !parseEndpoint(text))
+	) {
+		const expected =
+			'an http:// or https:// address such as http://10.0.0.10:15672, without user or query';
+		yield { path: '/rabbitmq/url', message: `expected ${expected}` };
+	}
+}
+
 /**
  * Ansible's YAML turns an unquoted `off` into `false`. That cannot be accepted, because it may just
  * as well mean the opposite: no fencing.
@@ -197,6 +213,7 @@ export function* configProblems(source: OperatorFile): Generator<Problem> {
 	}
 	yield* durationProblems(source);
 	yield* masakariProblems(source);
+	yield* rabbitmqProblems(source);
 	yield* fencingModeProblems(source);
 	yield* blockProblems(source, networks);
 	yield* recoverAfterProblems(source);

@@ -4,14 +4,14 @@
  * RabbitMQ keeps a request to a dead host in that host's queue, and nova-compute carries it out when it
  * starts, without looking where the VM is now. A start then gives the VM a second guest, and a stop makes
  * Nova power the VM off on its new host. Only the VM's action log shows that: an action from before the
- * evacuation has changed after it.
+ * evacuation has changed after it. `dead-queues.ts` prevents all this, if hostmonitor has a login there.
  */
 
 import type { EpochMs } from '../../base/time.ts';
 import type { ComputeService, Evacuation, VmAction } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { VmList } from '../../model/vm-list.ts';
-import { type ActionLog, isBefore } from './action-log.ts';
+import type { ActionLog } from './action-log.ts';
 import type { Circumstances, VmReading } from './reading.ts';
 
 /**
@@ -70,10 +70,3 @@ export function replayedActionOf(record: Evacuation, log: ActionLog, list: VmLis
 	);
 	return names.find(startsGuest) ?? names.find((name) => stateChangingActions.includes(name));
 }
-
-/** Whether a request that would start a guest was sent to the host in its outage, and has not been taken. */
-export const hasWaitingStart = (record: Evacuation, log: ActionLog, outageAt: EpochMs): boolean =>
-	requestsBefore(record, log).some(
-		(action) =>
-			startsGuest(action.name) && !isBefore(action, outageAt) && action.changedAt === action.at,
-	);

@@ -1,0 +1,37 @@
+/** The texts about dead hosts' queues in RabbitMQ. `vms/decide/dead-queues.ts` has the danger. */
+
+import { countText, nameListText, shellQuote } from '#core/messages/text.ts';
+import type { OpenStackFindingFacts } from '../model/cloud-facts.ts';
+import type { Templates } from './parts.ts';
+
+/** The step that deletes these hosts' queues by hand. A cell can have any virtual host. */
+export function deleteQueuesText(names: readonly string[]): string {
+	const queue = names.length === 1 ? shellQuote(`compute.${names.join()}`) : 'compute.HOST';
+	const loop = `for v in $(rabbitmqctl -s list_vhosts); do rabbitmqctl delete_queue -p "$v" ${queue}; done`;
+	return `${names.length === 1 ? '' : 'for each host, '}run this where \`rabbitmqctl\` works: \`${loop}\``;
+}
+
+/** For an evacuated host that is down, in a cloud whose controllers delete no queue. */
+export const keptQueueText = (whose: string): string =>
+	`Before a boot, delete ${whose} in RabbitMQ, because hostmonitor has no login there.`;
+
+export const queueMessages = {
+	'queues-unseen': ({ names, error }) => ({
+		summary: error
+			? 'hostmonitor cannot list the queues in RabbitMQ'
+			: `hostmonitor cannot see the queues of ${countText(names.length, 'host')} in RabbitMQ`,
+		...(names.length > 0 && { evidence: `Hosts: ${nameListText(names)}` }),
+		outlook:
+			'A host that fails would keep its queue, and at its boot could start a VM that runs elsewhere.',
+		next: error
+			? "check RabbitMQ's management API, and the section rabbitmq."
+			: "run the playbook again, or give hostmonitor's user its permissions in those hosts' virtual host.",
+	}),
+	'queues-undeleted': ({ names, error }) => ({
+		summary: `hostmonitor cannot delete the queues of ${countText(names.length, 'failed host')} in RabbitMQ`,
+		evidence: `Hosts: ${nameListText(names)}. Cause: ${error}`,
+		outlook:
+			'If such a host boots, it can start a VM that runs elsewhere. hostmonitor tries again every minute.',
+		next: `keep them off until this ends. Or ${deleteQueuesText(names)}`,
+	}),
+} satisfies Partial<Templates<OpenStackFindingFacts>>;

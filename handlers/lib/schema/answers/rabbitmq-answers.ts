@@ -1,0 +1,13 @@
+/** Parses the answers of RabbitMQ's management API. */
+
+import * as shape from '../../base/shape.ts';
+import { type Parse, parserOf } from '../parse.ts';
+
+const parseNamedRows = parserOf(
+	'rabbitmq-names',
+	shape.listOf(shape.object({ name: shape.string })),
+);
+
+/** `GET /api/vhosts` and `GET /api/queues` */
+export const parseNames: Parse<string[]> = (value, key) =>
+	parseNamedRows(value, key).map(({ name }) => name);

@@ -1,0 +1,86 @@
+/**
+ * Decides whose queues in RabbitMQ are deleted: a host that was reported or evacuated has none while it is
+ * down (I25). It would otherwise carry out old requests when it boots, as `old-requests.ts` describes.
+ * Only its nova-compute declares the queue again, so later requests are dropped too.
+ *
+ * A host that is only held, rebooting or drained keeps its queue. Its VMs are still its own, and a
+ * dropped request would leave one of them stuck.
+ */
+
+import {
+	isComputeAlive,
+	keepsSendingHeartbeats,
+	sendsHeartbeats,
+	servicesOf,
+} from '../../decide/host/heartbeats.ts';
+import { type Incident, proofSourceOf } from '../../model/incident.ts';
+import type { ComputeService } from '../../model/openstack.ts';
+import type { Stored, World } from '../../model/world.ts';
+import { noteOn } from './old-copies.ts';
+
+export type QueueFacts = Pick<World, 'stored' | 'settings' | 'services' | 'heartbeats'>;
+
+/** What stands in the way of deletions. `unseen` is null if Nova has not said which hosts live. */
+export interface QueueTrouble {
+	readonly listError: string | null;
+	readonly unseen: readonly string[] | null;
+	readonly undeleted: ReadonlyMap<string, string>;
+}
+
+/** Whether Consul has lost the host where its nova-compute would reach RabbitMQ. A lost snapshot shows nothing. */
+function isDownInConsul(host: string, { stored, settings }: QueueFacts): boolean {
+	const { heartbeatNetwork, networks } = settings;
+	return (heartbeatNetwork ? [heartbeatNetwork] : networks).every((network) => {
+		const snapshot = stored.snapshots[network]?.value;
+		return snapshot !== undefined && snapshot.up[host] === undefined;
+	});
+}
+
+/** Whether a reported host reads its queue no more. One that has only lost its storage, or is blocked, still does. */
+export function hasLeftItsQueue(
+	host: string,
+	incident: Incident | undefined,
+	facts: QueueFacts,
+): boolean {
+	const proof = incident && proofSourceOf(incident);
+	// Consul and Nova notice a power-off only after some seconds.
+	if (proof && proof !== 'block') return !keepsSendingHeartbeats(host, facts);
+	const beats = facts.heartbeats.get(host);
+	return isDownInConsul(host, facts) && !(beats && sendsHeartbeats(beats));
+}
+
+/** The note may be about an earlier installation of that host. */
+const isEvacuatedByAnybody = (service: ComputeService, stored: Stored): boolean =>
+	noteOn(service, stored)?.service === service.id;
+
+/** Returns the names in Nova of the hosts that must have no queue now. */
+export function hostsWithDeadQueues(facts: QueueFacts): string[] {
+	const { stored, heartbeats } = facts;
+	const services = new Map(servicesOf(facts.services));
+	const reported = Object.entries(stored.incidents).flatMap(([host, { value }]) =>
+		value.state === 'notified' && hasLeftItsQueue(host, value, facts)
+			? (services.get(host)?.host ?? value.name)
+			: [],
+	);
+	const evacuated = [...services].flatMap(([host, service]) =>
+		isEvacuatedByAnybody(service, stored) &&
+		!isComputeAlive(service, heartbeats.get(host)) &&
+		isDownInConsul(host, facts)
+			? service.host
+			: [],
+	);
+	return [...new Set([...reported, ...evacuated])];
+}
+
+/**
+ * Returns the hosts whose nova-compute runs, and so has a queue, but not among `visible`. For them, a
+ * deletion would seem to work, because RabbitMQ answers the same for a queue that is elsewhere.
+ */
+export const hostsWithUnseenQueues = (
+	visible: ReadonlySet<string>,
+	{ stored, settings, services }: Omit<QueueFacts, 'heartbeats'>,
+): string[] =>
+	servicesOf(services).flatMap(([host, { host: name, isUp }]) => {
+		const isLiving = isUp && stored.snapshots[settings.hub]?.value.up[host] !== undefined;
+		return isLiving && !stored.incidents[host] && !visible.has(name) ? name : [];
+	});

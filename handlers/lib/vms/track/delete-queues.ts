@@ -1,0 +1,44 @@
+/** Deletes the queues of dead hosts in RabbitMQ. `decide/dead-queues.ts` has the rule. */
+
+import type { Context } from '../../context.ts';
+import type { Rabbitmq } from '../../io/rabbitmq/rabbitmq-client.ts';
+import { journalTexts } from '../../messages/journal.ts';
+import { fromRandomStart } from '../../model/selection.ts';
+import {
+	hostsWithDeadQueues,
+	hostsWithUnseenQueues,
+	type QueueFacts,
+	type QueueTrouble,
+} from '../decide/dead-queues.ts';
+
+type QueueContext = Pick<Context, 'log'> & { readonly rabbitmq: Rabbitmq };
+
+/** Returns the error of each host that may still have its queue. */
+export async function deleteQueues(names: readonly string[], { rabbitmq, log }: QueueContext) {
+	const errors = names.length > 0 ? await rabbitmq.deleteQueues(names) : new Map<string, string>();
+	for (const host of names) {
+		const error = errors.get(host);
+		log(error ? 'warn' : 'info', journalTexts.queueDeletion(host, error), { host });
+	}
+	return errors;
+}
+
+/** A run of the check has time for so many. A later one takes the others. */
+const maxHostsInOneRun = 64;
+
+/** Lists the queues, and in `mode: act` deletes those that are left of dead hosts. */
+export async function keepQueuesDeleted(
+	facts: QueueFacts,
+	context: QueueContext & Pick<Context, 'clock'>,
+): Promise<QueueTrouble> {
+	const listed = await context.rabbitmq.readQueueHosts();
+	const dead = facts.settings.mode === 'act' ? hostsWithDeadQueues(facts) : [];
+	// The list can fail while one node of RabbitMQ is dead, and a deletion still work.
+	const due = dead.filter((name) => !listed.ok || listed.names.has(name));
+	const inTurn = fromRandomStart(maxHostsInOneRun, due, context.clock.random);
+	return {
+		listError: listed.ok ? null : listed.error,
+		unseen: listed.ok && facts.services?.ok ? hostsWithUnseenQueues(listed.names, facts) : null,
+		undeleted: await deleteQueues(inTurn.slice(0, maxHostsInOneRun), context),
+	};
+}

@@ -1,0 +1,16 @@
+/** The point of the checklist about dead hosts' queues in RabbitMQ, which the controllers should delete. */
+
+import { type ChecklistFacts, firstOf, note, ok, open, type Point, pointOf } from './point.ts';
+
+export function queuesPoint({ config, findings, cloud }: ChecklistFacts): Point {
+	if (!config.rabbitmq)
+		return open(
+			'a dead host keeps its queue in RabbitMQ, so at its boot it can start a VM that runs elsewhere',
+			'add the section rabbitmq. See docs/queues.md',
+		);
+	const unseen = firstOf(findings, 'queues-unseen');
+	if (unseen) return pointOf('open', unseen);
+	return cloud?.services.some(({ isUp }) => isUp)
+		? ok("the login in RabbitMQ sees each host's queue, to delete it after a failure")
+		: note('the login in RabbitMQ works, but Nova does not show which hosts have a queue');
+}
