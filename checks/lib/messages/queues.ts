@@ -11,9 +11,9 @@ export function deleteQueuesText(names: readonly string[]): string {
 	return `${names.length === 1 ? '' : 'for each host, '}run this where \`rabbitmqctl\` works: \`${loop}\``;
 }
 
-/** For an evacuated host that is down, in a cloud whose controllers delete no queue. */
-export const keptQueueText = (whose: string): string =>
-	`Before a boot, delete ${whose} in RabbitMQ, because hostmonitor has no login there.`;
+/** The first step for evacuated hosts that are down, in a cloud whose controllers delete no queue. */
+export const keptQueueStep = (which: 'it' | 'each host'): string =>
+	`before ${which} boots, delete its queue in RabbitMQ: see docs/queues.md#delete-a-queue-by-hand.`;
 
 export const queueMessages = {
 	'queues-unseen': ({ names, error }) => ({

@@ -5,7 +5,7 @@ import { timers } from '#core/model/timers.ts';
 import type { VmList } from '#core/model/vm-list.ts';
 import { groupNamesText } from './groups.ts';
 import { ensureOffStep, sentences } from './parts.ts';
-import { keptQueueText } from './queues.ts';
+import { keptQueueStep } from './queues.ts';
 import { vmOutcomeText, vmsRunText } from './vms.ts';
 
 /** A host that its recovery has left out of service. */
@@ -48,7 +48,7 @@ export function withReturnStep(
 			`Not fenced: ${groupNamesText(unreported.toSorted())}. ${capitalize(ensureOffStep('each'))}`,
 		!deletesQueues &&
 			(unreported.length > 0 || unreturned.some(({ isDown }) => isDown)) &&
-			keptQueueText("each host's queue"),
+			capitalize(keptQueueStep('each host')),
 	);
 	if (unreturned.length === 0) return { text, fix: null };
 	const names = unreturned.map(({ name }) => name).sort();

@@ -19,8 +19,8 @@ interface RegisteredSchema {
 export const registry = new Map<string, RegisteredSchema>();
 
 const ajv = {
-	first: new Ajv({ strict: true }),
-	every: new Ajv({ strict: true, allErrors: true }),
+	first: new Ajv({ strict: true, allowUnionTypes: true }),
+	every: new Ajv({ strict: true, allowUnionTypes: true, allErrors: true }),
 };
 
 /**

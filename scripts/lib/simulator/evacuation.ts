@@ -164,6 +164,6 @@ export function evacuate(
 	const to = pickDestination(nova, from, named);
 	const deliver = () => begin(nova, { record, request, to, wasStopped: state === 'stopped' });
 	if (to === null || nova.sendsHeartbeats(to)) deliver();
-	else nova.queuedRequests.push({ to, deliver });
+	else nova.broker.enqueue(to, deliver);
 	return 200;
 }

@@ -9,8 +9,10 @@ import { assumedTimes } from './assumed-times.ts';
 import type { Journal } from './journal.ts';
 import type { Machine } from './machine.ts';
 import type { Networks } from './networks.ts';
+import type { Process } from './process.ts';
 import type { Random } from './random.ts';
 import type { Timeline } from './timeline.ts';
+import { VirtualBroker } from './virtual-broker.ts';
 import type { VirtualCeph } from './virtual-ceph.ts';
 import { type Evacuation, VirtualVm, type VmState } from './virtual-vm.ts';
 
@@ -61,8 +63,7 @@ export class VirtualNova {
 	fullHosts: ReadonlySet<string> = new Set();
 	/** By host: the error with which it fails each evacuation, before it starts any guest. */
 	readonly rebuildErrors = new Map<string, string>();
-	/** The requests that wait for a host which is not connected to the broker. */
-	queuedRequests: { readonly to: string; readonly deliver: () => void }[] = [];
+	readonly broker = new VirtualBroker();
 	/** Each `VM HOST` whose rebuild has begun on that host, and does not end for now. */
 	readonly heldRebuilds = new Set<string>();
 	/** Its options `report_interval` and `service_down_time`. */
@@ -267,11 +268,12 @@ export class VirtualNova {
 		this.#services.set(host, { ...service, id: `${id}+`, flags: inService, lacksNode: true });
 	}
 
-	/** Returns the requests that have waited for the host. */
-	purgeQueue(host: string): VirtualNova['queuedRequests'] {
-		const waiting = this.queuedRequests.filter(({ to }) => to === host);
-		this.queuedRequests = this.queuedRequests.filter(({ to }) => to !== host);
-		return waiting;
+	openRabbitmq(process: Process) {
+		return this.broker.openClient(
+			process,
+			() => [...this.#services.keys()],
+			() => this.isBrokerAway,
+		);
 	}
 
 	#reportEvery(host: string, firstSeconds: number): void {
@@ -283,7 +285,7 @@ export class VirtualNova {
 			if (this.sendsHeartbeats(host)) {
 				service.lastHeartbeatAt = time.seconds;
 				service.updatedAt = time.seconds + this.clockErrorSeconds;
-				for (const { deliver } of this.purgeQueue(host)) deliver();
+				this.broker.consume(host);
 			}
 			this.#reportEvery(host, this.reportSeconds);
 		});

@@ -123,8 +123,8 @@ export function requestOnVm(
 		vm.hasHadReplay = true;
 		nova.cloud.journal.emit('change', host);
 	};
-	if (!nova.sendsHeartbeats(host)) nova.queuedRequests.push({ to: host, deliver: deliverLate });
-	// When nova-compute starts, it takes up the tasks of its own VMs, also if its queue was emptied.
+	if (!nova.sendsHeartbeats(host)) nova.broker.enqueue(host, deliverLate);
+	// When nova-compute starts, it takes up the tasks of its own VMs, also if its queue was deleted.
 	const deliver = () => {
 		if (vm.task !== task || vm.actions.find((one) => one.name === 'evacuate') !== lastMove) return;
 		if (!nova.sendsHeartbeats(vm.host)) return nova.cloud.time.after(workSeconds, deliver);

@@ -33,7 +33,6 @@ async function afterEvacuation(request?: 'start' | 'stop' | 'reboot', variant: V
 
 test('a start that has waited for a dead host gets one alert, which lasts until it is acknowledged', async () => {
 	const { vm, boot, wait, run, pages, events } = await afterEvacuation('start');
-	assert.match(events[0]?.text ?? '', /Next: before it boots, purge its queue in RabbitMQ/);
 	await boot(150);
 	assert.equal(vm.copies.size, 2);
 	assert.match(
@@ -70,20 +69,6 @@ test('a waiting stop gets an alert before Nova powers the VM off, and a waiting 
 	const rebooted = await afterEvacuation('reboot');
 	await rebooted.boot();
 	assert.deepEqual(rebooted.pages(), []);
-});
-
-test('return --power-on refuses a host with a waiting start, until the operator has emptied its queue', async () => {
-	const { cloud, vm, run, wait, pages } = await afterEvacuation('start');
-	const refused = await run(returnHost, 'n01 --power-on');
-	assert.match(
-		refused.text,
-		/a start of the VM vm1 may wait.*purge_queue compute\.n01.*with --yes/,
-	);
-	assert.deepEqual([refused.ok, cloud.machine('n01').state], [false, 'off']);
-	cloud.nova.purgeQueue('n01');
-	assert.ok((await run(returnHost, 'n01 --power-on --yes')).ok);
-	await wait(300);
-	assert.deepEqual([vm.copies.size, pages()], [1, []]);
 });
 
 /** n01 hangs, and no other host has room. */

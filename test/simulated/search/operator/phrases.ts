@@ -189,8 +189,8 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/enable it once repaired\. To disable it, run: .* --disable (n\d\d)/, disableUntilRepaired],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
-	[/on a node of RabbitMQ, run `(.*?)`, or with kolla-ansible `.*?`/, purgeQueues],
-	[/purge its queue in RabbitMQ: `hostmonitor (return n\d\d --dry-run)` says how/, askHowToPurge],
+	[/run this where `rabbitmqctl` works: `.*?`/, deleteQueues],
+	[/boots, delete its queue in RabbitMQ/, deleteQueues],
 	[/if the VM works, run: openstack server set --state active/, resetWorkingVms],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
@@ -222,14 +222,10 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/^wait\b|keep \S+ off|leave \S+ on/, wait],
 ];
 
-function purgeQueues({ world }: Task, text = '') {
-	for (const [, host = ''] of text.matchAll(/compute\.(n\d\d)/g)) world.nova.purgeQueue(host);
-}
-
-/** That command also says that the host is not back yet, which is no step. */
-async function askHowToPurge(task: Task, line = '') {
-	const [, ...words] = line.split(' ');
-	purgeQueues(task, (await task.world.commandWithOutput(['return', ...words])).text);
+/** Deletes the queues of those hosts in the text that are down. */
+function deleteQueues({ world: { nova }, text }: Task) {
+	for (const [host] of text.matchAll(/\bn\d\d\b/g))
+		if (!nova.sendsHeartbeats(host)) nova.broker.deleteQueue(host);
 }
 
 function resetWorkingVms({ world: { nova }, text }: Task) {

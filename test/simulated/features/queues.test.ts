@@ -1,0 +1,128 @@
+/** A host that was reported or evacuated has no queue in RabbitMQ while it is down (I25). */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { returnHost } from '#cli/operate/return.ts';
+import { evacuate } from '#cli/simulator/evacuation.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { startCloud } from './operated-cloud.ts';
+
+type Variant = NonNullable<Parameters<typeof startCloud>[0]>;
+
+async function startWithLogin({ features = [], ...variant }: Variant = {}) {
+	const story = await startCloud({ ...variant, features: [...features, 'deletes-queues'] });
+	await story.wait(100);
+	const [{ nova }, vm = assert.fail()] = [story.cloud, story.own[0]];
+	const codes = () => story.events.map(({ kind, code }) => `${kind} ${code}`);
+	/** n01 loses its power, and an owner then starts a VM there. Returns once that VM runs elsewhere. */
+	const evacuateWithWaitingStart = async () => {
+		nova.stopVm(vm);
+		story.cloud.machine('n01').enter('off');
+		assert.ok(requestOnVm(nova, vm, 'start', 'owner'));
+		await story.until(() => story.events.some(({ kind }) => kind === 'host-recovered'));
+		requestOnVm(nova, vm, 'start', 'owner');
+		await story.wait(90);
+	};
+	return { ...story, nova, broker: nova.broker, vm, codes, evacuateWithWaitingStart };
+}
+
+for (const fencing of ['power-off', 'none'] as const)
+	test(`with fencing.mode ${fencing}, a host that boots by itself carries out no old start`, async () => {
+		const { cloud, vm, wait, pages, events, evacuateWithWaitingStart } = await startWithLogin({
+			fencing,
+		});
+		await evacuateWithWaitingStart();
+		cloud.machine('n01').enter('running');
+		await wait(400);
+		assert.deepEqual([[...vm.copies.keys()], pages()], [[vm.host], []]);
+		assert.ok(cloud.nova.broker.hasQueue('n01'));
+		assert.doesNotMatch(events.map(({ text }) => text).join(), /RabbitMQ/);
+	});
+
+test('the queue is deleted within seconds of the notification, and not before it', async () => {
+	const { cloud, broker, until, wait } = await startWithLogin();
+	cloud.machine('n01').enter('off');
+	await until(() => cloud.masakari.rows.length > 0 || !broker.hasQueue('n01'));
+	assert.equal(cloud.masakari.rows.length, 1);
+	await wait(2);
+	assert.deepEqual(
+		cloud.hosts.filter((host) => !broker.hasQueue(host)),
+		['n01'],
+	);
+});
+
+test('a held host keeps its queue, until an operator evacuates it by hand', async () => {
+	const { cloud, nova, broker, vm, wait } = await startWithLogin({ fencing: 'verify' });
+	cloud.machine('n01').enter('hung');
+	await wait(600);
+	assert.deepEqual([cloud.masakari.rows, broker.hasQueue('n01')], [[], true]);
+	assert.equal(evacuate(nova, vm, 'admin'), 200);
+	await wait(150);
+	assert.equal(broker.hasQueue('n01'), false);
+});
+
+test('a reported host whose nova-compute runs keeps its queue', async () => {
+	const { cloud, broker, until, wait } = await startWithLogin({ fencing: 'none' });
+	const deleted: string[] = [];
+	broker.deleteQueue = (host) => void deleted.push(host);
+	cloud.networks.cut('n01', cloud.time.seconds, Infinity, ['storage']);
+	await until(() => cloud.masakari.rows.length > 0);
+	await wait(300);
+	assert.deepEqual(deleted, []);
+});
+
+test('in mode observe no queue is deleted', async () => {
+	const { cloud, nova, broker, vm, wait } = await startWithLogin({
+		otherSettings: { mode: 'observe' },
+	});
+	cloud.machine('n01').enter('off');
+	await wait(120);
+	assert.equal(evacuate(nova, vm, 'admin'), 200);
+	await wait(300);
+	assert.ok(broker.hasQueue('n01'));
+});
+
+test('a deletion that keeps failing is told and tried again, and --yes does not boot the host meanwhile', async () => {
+	const { cloud, broker, vm, run, wait, codes, evacuateWithWaitingStart } = await startWithLogin();
+	broker.isApiAway = true;
+	await evacuateWithWaitingStart();
+	await wait(200);
+	assert.ok(codes().includes('controller-fails queues-undeleted'), codes().join());
+	const refused = await run(returnHost, 'n01 --power-on --yes');
+	assert.match(refused.text, /its deletion has failed.*delete_queue -p "\$v" compute\.n01/);
+	assert.deepEqual([refused.ok, cloud.machine('n01').state], [false, 'off']);
+	broker.isApiAway = false;
+	assert.ok((await run(returnHost, 'n01 --power-on')).ok);
+	await wait(400);
+	assert.equal(vm.copies.size, 1);
+	assert.ok(codes().includes('controller-back queues-undeleted'), codes().join());
+});
+
+test('a cell without permissions is told while its hosts live, and return --power-on trusts no deletion', async () => {
+	const { cloud, broker, run, wait, events, evacuateWithWaitingStart } = await startWithLogin();
+	broker.hostsInOtherCell = new Set(['n01', 'n02']);
+	await wait(300);
+	assert.deepEqual(
+		events.map(({ level, code }) => [level, code]),
+		[['warning', 'queues-unseen']],
+	);
+	assert.match(events[0]?.text ?? '', /Hosts: n01, n02/);
+	await evacuateWithWaitingStart();
+	const refused = await run(returnHost, 'n01 --power-on');
+	assert.match(refused.text, /does not see all queues, such as that of n02/);
+	assert.equal(cloud.machine('n01').state, 'off');
+});
+
+test('without the section, return --power-on asks before it starts an evacuated host', async () => {
+	const { cloud, run, until, events } = await startCloud();
+	cloud.machine('n01').fail('off', 100);
+	await until(() => events.some(({ kind }) => kind === 'host-recovered'));
+	assert.match(events[0]?.text ?? '', /Next: before it boots, delete its queue in RabbitMQ/);
+	const refused = await run(returnHost, 'n01 --power-on');
+	assert.match(refused.text, /no section rabbitmq.*compute\.n01.*again with --yes/);
+	assert.deepEqual([refused.ok, cloud.machine('n01').state], [false, 'off']);
+	const statesWhenAsked: string[] = [];
+	const confirm = async () => statesWhenAsked.push(cloud.machine('n01').state) > 0;
+	assert.ok((await run(returnHost, 'n01 --power-on', { screen: { confirm } as never })).ok);
+	assert.deepEqual(statesWhenAsked, ['off']);
+});
