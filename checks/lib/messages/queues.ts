@@ -4,11 +4,11 @@ import { countText, nameListText, shellQuote } from '#core/messages/text.ts';
 import type { OpenStackFindingFacts } from '../model/cloud-facts.ts';
 import type { Templates } from './parts.ts';
 
-/** The step that deletes these hosts' queues by hand. A cell can have any virtual host. */
+/** The step that deletes these hosts' queues by hand. A cell can have any virtual host, so most attempts find no queue. */
 export function deleteQueuesText(names: readonly string[]): string {
-	const queue = names.length === 1 ? shellQuote(`compute.${names.join()}`) : 'compute.HOST';
-	const loop = `for v in $(rabbitmqctl -s list_vhosts); do rabbitmqctl delete_queue -p "$v" ${queue}; done`;
-	return `${names.length === 1 ? '' : 'for each host, '}run this where \`rabbitmqctl\` works: \`${loop}\``;
+	const host = names.length === 1 ? shellQuote(names.join()) : 'HOST';
+	const loop = `for v in $(rabbitmqctl -s list_vhosts); do for q in compute compute-alt; do rabbitmqctl delete_queue -p "$v" $q.${host}; done; done`;
+	return `${names.length === 1 ? '' : 'for each host, '}run this where \`rabbitmqctl\` works, and ignore "Queue not found": \`${loop}\``;
 }
 
 /** The first step for evacuated hosts that are down, in a cloud whose controllers delete no queue. */

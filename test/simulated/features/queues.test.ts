@@ -89,7 +89,7 @@ test('a deletion that keeps failing is told and tried again, and --yes does not 
 	await wait(200);
 	assert.ok(codes().includes('controller-fails queues-undeleted'), codes().join());
 	const refused = await run(returnHost, 'n01 --power-on --yes');
-	assert.match(refused.text, /its deletion has failed.*delete_queue -p "\$v" compute\.n01/);
+	assert.match(refused.text, /its deletion has failed.*delete_queue -p "\$v" \$q\.n01/);
 	assert.deepEqual([refused.ok, cloud.machine('n01').state], [false, 'off']);
 	broker.isApiAway = false;
 	assert.ok((await run(returnHost, 'n01 --power-on')).ok);
@@ -119,7 +119,7 @@ test('without the section, return --power-on asks before it starts an evacuated 
 	await until(() => events.some(({ kind }) => kind === 'host-recovered'));
 	assert.match(events[0]?.text ?? '', /Next: before it boots, delete its queue in RabbitMQ/);
 	const refused = await run(returnHost, 'n01 --power-on');
-	assert.match(refused.text, /no section rabbitmq.*compute\.n01.*again with --yes/);
+	assert.match(refused.text, /no section rabbitmq.*\$q\.n01.*again with --yes/);
 	assert.deepEqual([refused.ok, cloud.machine('n01').state], [false, 'off']);
 	const statesWhenAsked: string[] = [];
 	const confirm = async () => statesWhenAsked.push(cloud.machine('n01').state) > 0;
