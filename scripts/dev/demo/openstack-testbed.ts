@@ -5,6 +5,7 @@ import { type GracePeriods, gracePeriodsOf } from '#cli/rehearse/grace-periods.t
 import { loadConfig } from '#core/io/config/load-config.ts';
 import { parseAddress } from '#core/model/address.ts';
 import { type Bmc, startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
+import { addRabbitmqLogin } from '#test/support/openstack/real-rabbitmq.ts';
 import {
 	computeHosts,
 	type OpenStackCloud,
@@ -86,6 +87,7 @@ export async function setUpOpenStackDemo(
 		storm,
 		agent_probe: true,
 		fencing: { mode: 'power-off', file: fencingFile },
+		rabbitmq: await addRabbitmqLogin(openstack.site),
 	});
 	log(
 		'plugins_installed',

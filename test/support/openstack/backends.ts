@@ -127,15 +127,21 @@ export function createEpmd(site: Site): Service {
 	});
 }
 
-/** Creates the broker's service. All of its files are in the site's directory. */
+/** Creates the broker's service, with its management API. All of its files are in the site's directory. */
 export async function createRabbit(site: Site): Promise<Service> {
 	const dir = await site.createDirectory('rabbit', 'rabbitmq');
 	const erlangAddress = site.address.replaceAll('.', ',');
+	const apiListener = `management.tcp.ip = ${site.address}\nmanagement.tcp.port = ${site.port('rabbitApi')}\n`;
+	writeFileSync(join(dir, 'rabbitmq.conf'), apiListener);
+	writeFileSync(join(dir, 'enabled_plugins'), '[rabbitmq_management].\n');
+	await site.run(['chown', '-R', 'rabbitmq:rabbitmq', dir]);
 	return createService(site, {
 		name: 'rabbitmq',
 		command: ['/usr/lib/rabbitmq/bin/rabbitmq-server'],
 		user: 'rabbitmq',
-		isReady: () => isListening(site.address, site.port('rabbit')),
+		isReady: async () =>
+			(await isListening(site.address, site.port('rabbit'))) &&
+			(await isListening(site.address, site.port('rabbitApi'))),
 		env: {
 			HOME: dir,
 			ERL_EPMD_PORT: String(FIRST_EPMD_PORT + site.cloudNumber),
@@ -158,19 +164,20 @@ export async function createRabbit(site: Site): Promise<Service> {
 	});
 }
 
-/** Runs a line of shell on the broker's node, where `rabbitmqctl` needs no options. */
+/** Runs a line of shell on the broker's node, where `rabbitmqctl` and `rabbitmq-plugins` need no options. */
 export function runOnBroker(site: Site, line: string): Promise<string> {
 	const dir = site.path('rabbit');
 	// The node is called `localhost`, but listens only on the site's address.
 	const inetrc = `{host, {${site.address.replaceAll('.', ',')}}, ["localhost"]}.\n{hosts_file, ""}.\n{lookup, [file]}.\n`;
 	writeFileSync(join(dir, 'inetrc'), inetrc);
-	return site.run(withParentDeathSignal(['sh', '-ec', line], 'KILL', 'rabbitmq'), {
+	return site.run(withParentDeathSignal(['sh', '-c', line], 'KILL', 'rabbitmq'), {
 		PATH: '/usr/lib/rabbitmq/bin:/usr/bin:/bin',
 		HOME: dir,
 		ERL_INETRC: join(dir, 'inetrc'),
 		ERL_EPMD_PORT: String(FIRST_EPMD_PORT + site.cloudNumber),
 		RABBITMQ_NODENAME: `hostmonitor-${site.cloudNumber}@localhost`,
 		RABBITMQ_CONF_ENV_FILE: `${dir}/none`,
+		RABBITMQ_ENABLED_PLUGINS_FILE: `${dir}/enabled_plugins`,
 	});
 }
 

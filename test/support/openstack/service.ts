@@ -35,6 +35,7 @@ const PORTS = {
 	keystone: 25000,
 	postgres: 25432,
 	rabbit: 25672,
+	rabbitApi: 25673,
 	nova: 28774,
 	cinder: 28776,
 	placement: 28778,

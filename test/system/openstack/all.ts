@@ -9,5 +9,6 @@ import './nova.test.ts';
 import './nova-contract.test.ts';
 import './client.test.ts';
 import './contract.test.ts';
+import './rabbitmq-contract.test.ts';
 // Last, because it gives the administrator another role.
 import './dedicated-role.test.ts';
