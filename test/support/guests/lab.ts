@@ -17,6 +17,7 @@ import { type OpenStack, startOpenStack } from '../openstack/openstack.ts';
 import { createCredential } from '../openstack/protect.ts';
 import { addSegment, writeMasakariConfig } from '../openstack/real-masakari.ts';
 import { untilComputesUp } from '../openstack/real-nova.ts';
+import { addRabbitmqLogin } from '../openstack/real-rabbitmq.ts';
 import { type Nova, openNova } from '../openstack/with-consul.ts';
 import { atExit } from '../processes.ts';
 import { consulPathOf, networks } from './agents.ts';
@@ -31,7 +32,8 @@ import { checkout, createMachine, type LabDirs } from './machine.ts';
 /**
  * What watches the hosts: hostmonitor with one of five kinds of fencing, or only Consul. `restarts` is
  * `power-off` with `restartSettings`. `evacuates` is `power-off` with `start_vms`, `evacuate_vms`, and the
- * credential that `protect` makes, of another project than the VMs'.
+ * credential that `protect` makes, of another project than the VMs'. `deletes-queues` is `power-off` with the
+ * section `rabbitmq`.
  */
 export type Monitoring =
 	| 'no-fencing'
@@ -41,6 +43,7 @@ export type Monitoring =
 	| 'recover-after'
 	| 'restarts'
 	| 'evacuates'
+	| 'deletes-queues'
 	| 'consul-only';
 
 /** A host that hangs has time to boot before it is fenced, and a lost evacuation is noticed soon. */
@@ -195,8 +198,14 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 		linuxVms ??= prepareLinuxVms(openstack, nova, hosts, nets.switchOf('tenant'));
 		return linuxVms;
 	};
+	let rabbitmq: object | undefined;
 	const install = async (monitoring: Monitoring) => {
 		const installation = installationFor(monitoring, hosts, ceph);
+		if (monitoring === 'deletes-queues') {
+			rabbitmq ??= await addRabbitmqLogin(site);
+			const settings = { ...installation.settings, rabbitmq };
+			return await controllers.install({ ...installation, settings });
+		}
 		if (monitoring !== 'evacuates') return await controllers.install(installation);
 		// `protect` adds the access rule for Cinder only if the catalog has Cinder.
 		await openLinuxVms();

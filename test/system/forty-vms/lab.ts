@@ -23,6 +23,8 @@ export interface LabSetup {
 	readonly fencing: 'none' | 'power-off';
 	/** `evacuate_vms: auto` instead of `start_vms: auto`, and the credential that `protect` creates. */
 	readonly evacuatesVms?: true;
+	/** The real lab's configuration has the section `rabbitmq`. */
+	readonly deletesQueues?: true;
 	/** How many run hostmonitor in the real lab. Default: 1. */
 	readonly controllers?: 3;
 	/** Segments beside `compute`. Their reserved hosts are disabled in Nova. */

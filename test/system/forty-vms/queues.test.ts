@@ -1,17 +1,17 @@
 /**
  * What outlasts a dead host in the real programs: the requests in its queue in RabbitMQ, other agents' view of
- * it in Consul, and its records in Nova. The stories run side by side.
+ * it in Consul, and its records in Nova. This cloud has no section `rabbitmq`, and `deleted-queues.test.ts` has
+ * one that does.
  */
 
 import assert from 'node:assert/strict';
-import { readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fromRoot } from '#cli/repository.ts';
 import { rejoinUntilAlive } from '#test/support/consul/agent.ts';
 import { untilSerfHealth } from '#test/support/consul/api.ts';
-import { runOnBroker } from '#test/support/openstack/backends.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
+import { readQueues, runPrintedDeletion } from '#test/support/openstack/real-rabbitmq.ts';
 import {
 	failUntilMasakariGivesUp,
 	pagesOf,
@@ -19,6 +19,7 @@ import {
 	untilAllClear,
 	untilBooted,
 	untilGuests,
+	untilPage,
 	untilPageSays,
 	untilRecords,
 	untilState,
@@ -26,7 +27,7 @@ import {
 	withVms,
 } from './full-host.ts';
 import type { LabSetup } from './lab.ts';
-import { openRealCloud } from './real-cloud.ts';
+import { evacuateDespiteRequests, guestsAfterEvacuation } from './old-requests.ts';
 import { openLab, type RealLab } from './real-lab.ts';
 import { crashAsNovaChooses, createServerGroup } from './real-steps.ts';
 
@@ -41,23 +42,6 @@ const setup: LabSetup = {
 };
 
 const openHostWithVms = (host: string, count = 1) => withVms(openLab(host, setup), count);
-const onBroker = (lab: RealLab, line: string) => runOnBroker(lab.real.openstack.site, line);
-const printedPurge = (text: string) => /RabbitMQ, run `(.*?)`/.exec(text)?.[1] ?? assert.fail(text);
-
-/** An owner starts a VM just as its host dies, and again after its evacuation. */
-async function withWaitingStart(host: string): Promise<RealLab> {
-	const lab = await openHostWithVms(host);
-	await lab.setRoom(['s1']);
-	await lab.request('db', 'stop');
-	await untilState(lab, 'db', 'stopped');
-	await lab.crash();
-	await lab.request('db', 'start');
-	await untilStatus(lab, 'finished');
-	await untilState(lab, 'db', 'stopped');
-	await lab.request('db', 'start');
-	await untilGuests(lab, 's1');
-	return lab;
-}
 
 /** Boots the host, and waits until hostmonitor has looked at what it did with its queue. */
 async function bootAndTakeQueue(lab: RealLab): Promise<void> {
@@ -68,30 +52,42 @@ async function bootAndTakeQueue(lab: RealLab): Promise<void> {
 	});
 }
 
-describe('after the death of a host', { concurrency: true }, () => {
-	test('return refuses a host with a waiting start, and the printed command removes that start', async () => {
-		const lab = await withWaitingStart('n1');
-		const { text } = await lab.until('the refusal', async () => {
-			const preview = await lab.hostmonitor('return', 'n1', '--power-on', '--dry-run');
-			return preview.text.includes('would be refused: a start') && preview;
-		});
-		await onBroker(lab, printedPurge(text));
-		await bootAndTakeQueue(lab);
-		assert.deepEqual([await readGuests(lab), pagesOf(lab)], [['s1'], []]);
+// It comes first and alone, because it pauses Masakari's engine.
+test('a host that has kept its queue starts second guests at its boot, and deletes a VM that has moved', async () => {
+	const lab = await openLab('n1', setup);
+	const readAllGuests = await evacuateDespiteRequests(lab);
+	await lab.start();
+	const { text } = await untilPage(lab, 'evacuated-twice');
+	assert.match(text, /may be running twice/);
+	await lab.until('the deletion', async () =>
+		(await lab.readVms()).every(({ name }) => name !== 'early-delete'),
+	);
+	assert.deepEqual(readAllGuests(), {
+		...guestsAfterEvacuation,
+		'early-start': ['n1', 's1'],
+		'late-start': ['n1', 's1'],
 	});
+});
 
-	test("the manual's policy lets a waiting start expire, and leaves the requests of a running host alone", async () => {
-		const policy = /^rabbitmqctl set_operator_policy .*/m.exec(
-			readFileSync(fromRoot('docs/vms.md'), 'utf8'),
-		);
-		// Only for this host, and with a tenth of the time.
-		const line = (policy?.[0] ?? assert.fail())
-			.replace('^compute\\.', '^compute\\.n2$')
-			.replace('600000', '60000');
-		await runOnBroker((await openRealCloud(setup)).openstack.site, line);
-		const lab = await withWaitingStart('n2');
-		const count = "rabbitmqctl -s list_queues name messages | grep '^compute.n2' | cut -f 2";
-		await lab.until('an empty queue', async () => (await onBroker(lab, count)) === '0');
+describe('after the death of a host', { concurrency: true }, () => {
+	test('return does not start a host that has its queue, and the printed command removes a waiting start', async () => {
+		const lab = await openHostWithVms('n2');
+		await lab.setRoom(['s1']);
+		await lab.request('db', 'stop');
+		await untilState(lab, 'db', 'stopped');
+		await lab.crash();
+		await lab.request('db', 'start');
+		await untilStatus(lab, 'finished');
+		await untilState(lab, 'db', 'stopped');
+		await lab.request('db', 'start');
+		await untilGuests(lab, 's1');
+
+		const { text } = await lab.until('the refusal', async () => {
+			const result = await lab.hostmonitor('return', 'n2', '--power-on');
+			return result.text.includes('n2 is not started') && result;
+		});
+		assert.ok(!lab.real.bmcs.isOn('n2'));
+		await runPrintedDeletion(lab.real.openstack.site, text);
 		await bootAndTakeQueue(lab);
 		assert.deepEqual([await readGuests(lab), pagesOf(lab)], [['s1'], []]);
 	});
@@ -137,9 +133,10 @@ describe('after the death of a host', { concurrency: true }, () => {
 		const seconds = Math.round(new Date(at).getTime() / 1000 - beganAt);
 		t.diagnostic(`after ${seconds} s: ${text}`);
 		assert.ok(seconds <= 600);
-		assert.match(printedPurge(text), /compute\.s2/);
 
-		await onBroker(lab, printedPurge(text));
+		const { site } = lab.real.openstack;
+		await runPrintedDeletion(site, text);
+		assert.ok(!(await readQueues(site)).has('compute.s2'));
 		await lab.request('db', 'resetState');
 		assert.ok((await lab.run('restart-vms', ['--yes'])).ok);
 		await untilGuests(lab, 's1');

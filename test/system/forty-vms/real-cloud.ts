@@ -11,6 +11,7 @@ import { passwordOf } from '#test/support/openstack/backends.ts';
 import { type OpenStack, startOpenStack } from '#test/support/openstack/openstack.ts';
 import { createCredential } from '#test/support/openstack/protect.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
+import { addRabbitmqLogin } from '#test/support/openstack/real-rabbitmq.ts';
 import { openNova } from '#test/support/openstack/with-consul.ts';
 import { type LabSetup, projects, settingsOf } from './lab.ts';
 
@@ -79,8 +80,12 @@ async function start(setup: LabSetup) {
 	const [controller = assert.fail()] = cloud.controllers;
 	const eventsFile = openstack.site.write('log/events.jsonl', '');
 	const events = { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', eventsFile] };
+	const rabbitmq = setup.deletesQueues && { rabbitmq: await addRabbitmqLogin(openstack.site) };
+	/** The hosts whose nova-compute is frozen. Killing it would close its connections, which no power cut does. */
+	const frozen = new Set<string>();
 	const cutPower = async (host: string) => {
-		await Promise.all([cloud.host(host).kill(), openstack.service(`nova-compute-${host}`).kill()]);
+		const compute = openstack.service(`nova-compute-${host}`);
+		await Promise.all([cloud.host(host).kill(), frozen.has(host) || compute.kill()]);
 		bmcs.set(host, 'off');
 		for (const id of readdirSync(openstack.site.path('state', host, 'guests')))
 			openstack.site.write(`state/${host}/guests/${id}`, shutDown);
@@ -91,10 +96,23 @@ async function start(setup: LabSetup) {
 	closers.push(async () => bmcs.close());
 	const fencing = setup.fencing !== 'none' && { fencing: { mode: setup.fencing, file: bmcs.file } };
 	for (const one of cloud.controllers)
-		await cloud.install(one, { settings: { ...settings, ...fencing, events, cache_dir: 'cache' } });
+		await cloud.install(one, {
+			settings: { ...settings, ...fencing, ...rabbitmq, events, cache_dir: 'cache' },
+		});
 	const observer = observeCloud(cloud);
 	await observer.untilCheckMatches(controller, healthyPipelinePattern(computes.length));
-	return { openstack, cloud, controller, observer, imageId, tokens, eventsFile, bmcs, cutPower };
+	return {
+		openstack,
+		cloud,
+		controller,
+		observer,
+		imageId,
+		tokens,
+		eventsFile,
+		bmcs,
+		frozen,
+		cutPower,
+	};
 }
 
 export type RealCloud = Awaited<ReturnType<typeof start>>;

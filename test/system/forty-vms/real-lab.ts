@@ -49,22 +49,25 @@ async function setTrait(
 	});
 }
 
+const hostsRunning = ({ site }: OpenStack, id: string, hosts: readonly string[]): string[] =>
+	hosts.filter((host) => {
+		const guest = site.path('state', host, 'guests', id);
+		return existsSync(guest) && readFileSync(guest, 'utf8') === running;
+	});
+
 /** Reads the database, because each request would keep Nova's only worker from Masakari. */
 async function readVms(
-	{ sql, site }: OpenStack,
+	openstack: OpenStack,
 	source: string,
 	spares: readonly string[],
 ): Promise<LabVm[]> {
-	const rows = await sql(
+	const rows = await openstack.sql(
 		'nova',
 		`select uuid, task_state, display_name, project_id, vm_state, locked from instances
 		where display_description = '${source}' and deleted = 0 order by id`,
 	);
 	return rows.map(([id = '', task, name = '', projectId = '', state = '', locked]) => {
-		const runsOn = [source, ...spares].filter((host) => {
-			const guest = site.path('state', host, 'guests', id);
-			return existsSync(guest) && readFileSync(guest, 'utf8') === running;
-		});
+		const runsOn = hostsRunning(openstack, id, [source, ...spares]);
 		return { id, name, projectId, state, task: task || null, isLocked: locked === 't', runsOn };
 	});
 }
@@ -112,16 +115,24 @@ async function reserve(openstack: OpenStack, segment: string, host: string): Pro
 	});
 }
 
-async function runCommand(
-	{ openstack, controller }: RealCloud,
-	argv: readonly string[],
-	interruptAt?: RegExp,
-) {
-	const env = {
-		HOSTMONITOR_CONFIG: join(controller.dir, 'hostmonitor.yaml'),
-		OS_CLIENT_CONFIG_FILE: openstack.cloudsFile,
-		OS_CLOUD: 'admin',
-	};
+const envOf = ({ openstack, controller }: RealCloud) => ({
+	HOSTMONITOR_CONFIG: join(controller.dir, 'hostmonitor.yaml'),
+	OS_CLIENT_CONFIG_FILE: openstack.cloudsFile,
+});
+
+async function runCheck(real: RealCloud, name: string): Promise<void> {
+	const options = { env: envOf(real), stdin: 'ignore', all: true, reject: false } as const;
+	const { exitCode, all } = await execa(
+		process.execPath,
+		[fromRoot(`dist/checks/${name}.js`)],
+		options,
+	);
+	// The exit code is the level of its findings.
+	assert.ok(exitCode === 0 || exitCode === 1, all);
+}
+
+async function runCommand(real: RealCloud, argv: readonly string[], interruptAt?: RegExp) {
+	const env = { ...envOf(real), OS_CLOUD: 'admin' };
 	const child = execa(process.execPath, [fromRoot('dist/scripts/hostmonitor.js'), ...argv], {
 		...({ env, stdin: 'ignore', all: true, reject: false } as const),
 		timeout: timeoutSeconds * 1000,
@@ -139,6 +150,12 @@ export interface RealLab extends Lab {
 	createVms(name: string, project: Project, count: number, serverGroup?: string): Promise<void>;
 	/** Boots this host, or a spare. */
 	start(spare?: string): Promise<void>;
+	/** Stops this host's nova-compute until the next boot. RabbitMQ goes on delivering to its connection. */
+	freezeCompute(): void;
+	/** Runs a check now, beside those that Consul runs. */
+	runCheck(name: string): Promise<void>;
+	/** The hosts on which a guest of this VM runs, also if Nova has deleted the VM. */
+	hostsRunning(id: string): readonly string[];
 }
 
 export async function openLab(host: string, setup = fortyVms): Promise<RealLab> {
@@ -221,10 +238,17 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 		stopAgents: () => cloud.host(host).kill(),
 		start: async (name = host) => {
 			const compute = service(`nova-compute-${name}`);
+			if (real.frozen.delete(name)) await compute.kill();
 			real.bmcs.set(name, 'on');
 			await cloud.host(name).start();
 			if (compute.pid === undefined) await compute.start();
 		},
+		freezeCompute: () => {
+			real.frozen.add(host);
+			process.kill(-(service(`nova-compute-${host}`).pid ?? assert.fail(host)), 'SIGSTOP');
+		},
+		runCheck: (name) => runCheck(real, name),
+		hostsRunning: (id) => hostsRunning(openstack, id, [host, ...spares]),
 		hang: async (spare) => {
 			await Promise.all([cloud.host(spare).kill(), service(`nova-compute-${spare}`).kill()]);
 		},

@@ -125,7 +125,7 @@ describe('with evacuate_vms: auto on three controllers', { concurrency: true }, 
 		await lab.setRoom(['s2']);
 		await untilAllClear(lab);
 		const { text } = await lab.hostmonitor('return', 's3', '--power-on', '--dry-run');
-		assert.match(text, /rabbitmqctl purge_queue compute\.s3/);
+		assert.match(text, /only if you agree: .*rabbitmqctl delete_queue .*\.s3;/);
 
 		await lab.start('s3');
 		const [{ id } = assert.fail()] = await lab.readVms();

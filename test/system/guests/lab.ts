@@ -46,6 +46,8 @@ export interface LabGuest extends Pick<Guest, 'untilWrite'> {
 	hardReboot(): Promise<void>;
 	/** Asks Nova to stop it, as its owner would. */
 	stop(): Promise<void>;
+	/** Asks Nova to start it. The request goes to its host, even if that is dead. */
+	start(): Promise<void>;
 	removeExclusiveLock(): Promise<void>;
 	/** Its disk outlives it, as a multiattach volume does. */
 	delete(): Promise<void>;

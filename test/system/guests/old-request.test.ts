@@ -1,11 +1,42 @@
-/** What real libvirt does with a start that has waited in the queue of a dead host. */
+/** What becomes of a start that was sent to a dead host, with the section `rabbitmq` and without it. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isStored } from '#test/support/guests/guest.ts';
 import { slow } from '#test/support/suites/slow.ts';
 import { openLab } from './real-lab.ts';
-import { openStory } from './story.ts';
+import { openStory, type Story, story } from './story.ts';
+
+/** An owner starts a VM just after its host has died, and again once the VM was evacuated. */
+async function startTwice({ lab, host, guest, untilNotified }: Story): Promise<void> {
+	const untilStatus = (status: string) =>
+		lab.until(status, async () => (await guest.readStatus()) === status);
+	await guest.stop();
+	await untilStatus('SHUTOFF');
+	await host.losePower();
+	await guest.start();
+	// Masakari moves the VM, and stops it, because it was stopped when its host failed.
+	await untilNotified('finished');
+	await untilStatus('SHUTOFF');
+	const startedAt = lab.now();
+	await guest.start();
+	await guest.untilWrite('a write elsewhere', (write) => isStored(write) && write.at > startedAt);
+}
+
+story(
+	'a host whose queue was deleted starts no second guest at its boot, so the disk has one writer (I25)',
+	{ monitoring: 'deletes-queues' },
+	async (story) => {
+		const { lab, host, guest } = story;
+		await startTwice(story);
+		await story.repair();
+		const returnedAt = lab.now();
+		await guest.untilWrite('a later write', (write) => isStored(write) && write.at > returnedAt);
+		const { sawOtherWriter, lateWrites, lostWrites } = await story.readDisk();
+		assert.deepEqual([sawOtherWriter, lateWrites, lostWrites], [0, 0, 0]);
+		assert.equal(await host.hasDomains(), false);
+	},
+);
 
 void test('a host that takes an old start from its queue writes to the disk of a VM that has moved, and the alert names it', {
 	timeout: 1_800_000,
@@ -19,18 +50,7 @@ void test('a host that takes an old start from its queue writes to the disk of a
 		'nova',
 		'select uuid from instances where deleted = 0',
 	);
-	const start = () =>
-		openstack.rest('POST', `${openstack.novaUrl}/servers/${id}/action`, { 'os-start': null });
-	await guest.stop();
-	await lab.until('the stop', async () => (await guest.readStatus()) === 'SHUTOFF');
-	await host.losePower();
-	await start();
-	// Masakari moves the VM, and stops it, because it was stopped when its host failed.
-	await story.untilNotified('finished');
-	await lab.until('the stop', async () => (await guest.readStatus()) === 'SHUTOFF');
-	await start();
-	const preview = await controllers.hostmonitor(['return', host.name, '--power-on', '--dry-run']);
-	t.diagnostic(preview.all);
+	await startTwice(story);
 
 	const bootedAt = lab.now();
 	await host.boot();
@@ -48,7 +68,6 @@ void test('a host that takes an old start from its queue writes to the disk of a
 	);
 	t.diagnostic(`${Math.round((lab.now() - at) / 1000)} s after the first write: ${text}`);
 	assert.ok(text.includes(`on ${host.name}, look for the guest`), text);
-	assert.match(preview.all, /would be refused: .*purge_queue/);
 
 	const { machine } = hosts.find(({ name }) => name === host.name) ?? assert.fail();
 	await machine.run('virsh', 'destroy', id);

@@ -90,6 +90,7 @@ function openGuest(cloud: RealCloud, guest: Guest): LabGuest {
 		readStatus: async () => (await nova.readVm(id)).status,
 		hardReboot: () => act({ reboot: { type: 'HARD' } }),
 		stop: () => act({ 'os-stop': null }),
+		start: () => act({ 'os-start': null }),
 		removeExclusiveLock: () =>
 			rbd('feature', 'disable', disk, 'fast-diff', 'object-map', 'exclusive-lock'),
 		delete: async () => {

@@ -9,6 +9,7 @@ import { status } from '#cli/operate/status/command.ts';
 import { addressOn } from '#cli/simulator/agent.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
 import { type DiskRecord, judgeDisk } from '#test/support/guests/disk.ts';
@@ -98,6 +99,7 @@ async function bootGuest(cloud: Cloud, name: string): Promise<LabGuest> {
 		readStatus: async () => vm.status,
 		hardReboot: async () => nova.startVm(vm),
 		stop: async () => nova.stopVm(vm),
+		start: async () => assert.ok(requestOnVm(nova, vm, 'start', 'owner')),
 		// The simulator's disks have no lock.
 		removeExclusiveLock: async () => {},
 		delete: async () => nova.deleteVm(vm),
@@ -113,7 +115,7 @@ export async function openLab(_: TestContext, settings: LabSettings): Promise<La
 			fencing: monitoring === 'no-fencing' ? 'none' : 'power-off',
 			features: [
 				...(monitoring.includes('block') || hasRacks ? ['block' as const] : []),
-				...(hasRacks ? [monitoring] : []),
+				...(hasRacks || monitoring === 'deletes-queues' ? [monitoring] : []),
 			],
 		},
 		monitoring === 'restarts' ? restartSettings : {},
