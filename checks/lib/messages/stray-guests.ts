@@ -24,6 +24,30 @@ function strayGuestsWording({
 	const id = only ? shellQuote(only.id) : 'ID';
 	const look = `on ${hosts}, look for the guest with \`virsh domstate ${id}\``;
 	const resetState = `openstack server set --state active ${id}`;
+	const deleted = strays.filter(({ action }) => action === 'delete');
+	const detached = strays.filter(({ action }) => action === 'detach_volume');
+	if (deleted.length === strays.length)
+		return {
+			summary: `An old request to ${name} was replayed: ${vmsText(strays.length, 'may run although deleted')}`,
+			evidence: namesText(strays),
+			outlook: 'Such a guest can still write to volumes that Cinder counts as free.',
+			next: `${look}, and remove it with \`virsh destroy\`. Only then, run: ${fix}`,
+			fix,
+		};
+	if (detached.length === strays.length)
+		return {
+			summary: `An old request to ${name} was replayed: ${vmsText(strays.length, 'may have lost a volume')}`,
+			evidence: namesText(strays),
+			outlook:
+				'Cinder counts that volume as free while the guest has it open, so it can get a second writer.',
+			next: `close it by a hard reboot, \`openstack server reboot --hard ${id}\`. Only then, run: ${fix}`,
+			fix,
+		};
+	const otherSteps = sentences(
+		deleted.length > 0 && `Nova has deleted ${namesText(deleted)}, so remove each of its guests`,
+		detached.length > 0 &&
+			`Reboot ${namesText(detached)} hard, because Cinder counts a volume as free that the guest has open.`,
+	);
 	const replayed = strays.filter(({ is_replayed }) => is_replayed);
 	const spoiled = replayed.filter(({ action }) => !startsGuest(action));
 	if (spoiled.length === strays.length) {
@@ -38,7 +62,10 @@ function strayGuestsWording({
 				: 'Their guests probably run, but cannot be stopped or rebooted.',
 			next: `${look}, and remove any with \`virsh destroy\`${but}. Only then, and if the VM works, run: ${resetState} && ${fix}`,
 			fix,
-			details: `A host has booted, and has taken the request from its queue. Start a VM that is off with \`openstack server start ${id}\`, and then run: ${fix}`,
+			details: sentences(
+				otherSteps,
+				`A host has booted, and has taken the request from its queue. Start a VM that is off with \`openstack server start ${id}\`, and then run: ${fix}`,
+			),
 		};
 	}
 	const wording = {
@@ -47,6 +74,7 @@ function strayGuestsWording({
 		fix,
 		details: sentences(
 			'Two guests of one VM corrupt its disk. If you have found two, check that disk.',
+			otherSteps,
 			spoiled.length > 0 &&
 				`Nova has replayed an old request for ${namesText(spoiled)}. If such a VM works, run \`${resetState}\`.`,
 		),

@@ -70,9 +70,11 @@ export function openNovaApi(
 		};
 	};
 	const find = (id: string) => nova.vms.find((vm) => vm.id === id && vm.status !== 'DELETED');
-	const requestAbout = <T>(id: string, answer: (vm: VirtualVm) => NovaResult<T>) =>
+	/** Nova keeps the action log of a deleted VM. */
+	const findWithDeleted = (id: string) => nova.vms.find((vm) => vm.id === id);
+	const requestAbout = <T>(id: string, answer: (vm: VirtualVm) => NovaResult<T>, lookUp = find) =>
 		request(() => {
-			const vm = find(id);
+			const vm = lookUp(id);
 			if (vm && !isListed(vm.host)) return refusal(500);
 			return !nova.allowsVmActions ? refusal(401) : vm ? answer(vm) : refusal(404);
 		});
@@ -124,14 +126,18 @@ export function openNovaApi(
 					.slice(0, stoppedVmsPerPage),
 			),
 		readActions: (id) =>
-			requestAbout(id, ({ actions }) => {
-				return {
-					ok: true,
-					value: actions.map(({ at = 0, changedAt = at, ...action }) => {
-						return { ...action, at: msOf(at), changedAt: msOf(changedAt) };
-					}),
-				};
-			}),
+			requestAbout(
+				id,
+				({ actions }) => {
+					return {
+						ok: true,
+						value: actions.map(({ at = 0, changedAt = at, ...action }) => {
+							return { ...action, at: msOf(at), changedAt: msOf(changedAt) };
+						}),
+					};
+				},
+				findWithDeleted,
+			),
 		readActionEvents: (id, requestId) =>
 			requestAbout(id, ({ events }) => ({ ok: true, value: [events.get(requestId) ?? []].flat() })),
 		startVm: ({ id, status }) =>

@@ -11,6 +11,9 @@ const workSeconds = 5;
 /** Nova's `sync_power_state_interval`. */
 const syncSeconds = 600;
 
+/** Nova's `running_deleted_instance_poll_interval`. */
+const reapSeconds = 1800;
+
 interface Rule {
 	/** The states in which Nova accepts it. Default: all, and despite any task. */
 	readonly from?: readonly VmState[];
@@ -31,6 +34,16 @@ const remove = (nova: VirtualNova, vm: VirtualVm) => nova.deleteVm(vm);
 /** nova-compute starts the guest first, and only then notices that the VM has lost its task. */
 function replayStart(nova: VirtualNova, vm: VirtualVm, oldHost: string): void {
 	if (nova.canWrite(oldHost)) vm.copies.set(oldHost, { isBroken: false });
+}
+
+/** The old host deletes the VM in Nova. The new host removes the guest only when it next looks for such guests. */
+function replayDeletion(nova: VirtualNova, vm: VirtualVm): void {
+	const { host, copies } = vm;
+	const guest = copies.get(host);
+	nova.deleteVm(vm);
+	if (!guest) return;
+	copies.set(host, guest);
+	nova.cloud.time.after(reapSeconds, () => copies.delete(host));
 }
 
 /** The old host has no guest, and stores the VM as stopped. The new host then powers it off to match. */
@@ -88,7 +101,7 @@ const rules = {
 		carryOut: (nova, vm) =>
 			nova.update(vm, { state: vm.power === 'running' ? 'active' : 'stopped' }),
 	},
-	delete: { task: 'deleting', carryOut: remove, replay: remove },
+	delete: { task: 'deleting', carryOut: remove, replay: replayDeletion },
 	lock: { carryOut: (nova, vm) => nova.update(vm, { isLocked: true }) },
 	unlock: { carryOut: (nova, vm) => nova.update(vm, { isLocked: false }) },
 	resetState: { carryOut: (nova, vm) => nova.update(vm, { state: 'error', task: null }) },

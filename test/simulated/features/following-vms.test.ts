@@ -84,7 +84,7 @@ async function withQueuedRequest() {
 test('a request to a dead destination is followed beyond the outage, and its replay gets an alert with the repair', async () => {
 	const { cloud, vm, wait, until, run, pages, events } = await withQueuedRequest();
 	const { nova } = cloud;
-	assert.match((await run(restartVms, 'n01')).text, /rabbitmqctl purge_queue compute\.n02/);
+	assert.match((await run(restartVms, 'n01')).text, /rabbitmqctl delete_queue .* compute\.n02/);
 
 	nova.fullHosts = new Set();
 	evacuate(nova, vm, 'admin');
@@ -95,10 +95,7 @@ test('a request to a dead destination is followed beyond the outage, and its rep
 	nova.startCompute('n01');
 	assert.ok((await run(returnHost, 'n01')).ok);
 	await wait(3600);
-	assert.match(
-		(await run(returnHost, 'n02 --power-on')).text,
-		/^n02: warning: .*purge_queue compute\.n02/,
-	);
+	await run(returnHost, 'n02 --power-on --yes');
 	await wait(120);
 	assert.equal(vm.status, 'REBUILD');
 	assert.match(pages().at(-1)?.text ?? '', /was replayed.*server set --state active vm1/);

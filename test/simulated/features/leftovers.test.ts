@@ -12,7 +12,10 @@ import { startCloud } from './operated-cloud.ts';
 type Variant = Parameters<typeof startCloud>[0];
 
 /** n01 loses its power, and Nova accepts this request for its first VM. Returns once that VM has moved. */
-async function afterEvacuation(request?: 'start' | 'stop' | 'reboot', variant: Variant = {}) {
+async function afterEvacuation(
+	request?: 'start' | 'stop' | 'reboot' | 'delete',
+	variant: Variant = {},
+) {
 	const story = await startCloud(variant);
 	const { cloud, own, until, wait, events } = story;
 	const [{ nova }, vm = assert.fail()] = [cloud, own[0]];
@@ -69,6 +72,35 @@ test('a waiting stop gets an alert before Nova powers the VM off, and a waiting 
 	const rebooted = await afterEvacuation('reboot');
 	await rebooted.boot();
 	assert.deepEqual(rebooted.pages(), []);
+});
+
+test('a waiting delete gets an alert that names the host of the guest, and a later delete gets none', async () => {
+	const replayed = await afterEvacuation('delete');
+	await replayed.boot(150);
+	assert.deepEqual([replayed.vm.state, replayed.vm.copies.size], ['deleted', 1]);
+	assert.match(
+		replayed.pages()[0]?.text ?? '',
+		new RegExp(`may run although deleted.* on ${replayed.vm.host}, look for`),
+	);
+	const later = await afterEvacuation();
+	assert.ok(requestOnVm(later.cloud.nova, later.vm, 'delete', 'owner'));
+	await later.boot();
+	assert.deepEqual(later.pages(), []);
+});
+
+test("a volume's detachment that the host takes after the VM has moved gets an alert", async () => {
+	const { cloud, vm, boot, pages } = await afterEvacuation();
+	const move = vm.actions.find(({ name }) => name === 'evacuate') ?? assert.fail();
+	const at = (move.at ?? 0) - 30;
+	vm.actions.splice(vm.actions.indexOf(move) + 1, 0, {
+		name: 'detach_volume',
+		user: 'owner',
+		at,
+		request: 'req-detach',
+	});
+	cloud.nova.broker.enqueue('n01', () => cloud.nova.touchAction(vm, 'req-detach'));
+	await boot(150);
+	assert.match(pages()[0]?.text ?? '', /may have lost a volume.*reboot --hard vm1/);
 });
 
 /** n01 hangs, and no other host has room. */

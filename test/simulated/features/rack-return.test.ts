@@ -118,9 +118,8 @@ test('return --power-on starts hosts that stay off when their outlets are on, an
 	assert.deepEqual(statesOf(cloud), ['off', 'off', 'off']);
 	const { text } = await run(cloud, returnHost, 'n0[1:3] --power-on');
 	assert.deepEqual(inService(cloud), rack, text);
-	const [warning = '', ...lines] = text.trim().split('\n');
-	assert.match(warning, /purge_queue/);
-	for (const line of lines) assert.match(line, /: switched on|(is|are) in service/);
+	for (const line of text.trim().split('\n'))
+		assert.match(line, /: switched on|(is|are) in service/);
 });
 
 for (const [change, plan] of [

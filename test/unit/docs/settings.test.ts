@@ -67,8 +67,12 @@ test('to set a key to its documented default changes nothing', () => {
 	for (const { key, byDefault } of literal) {
 		const [section = '', name] = key.split('.');
 		const value = parse(byDefault.slice(1, -1));
-		// The other keys of that section have an effect only with fencing.
-		const base = section === 'fencing' && name !== 'mode' ? { mode: 'power-off' } : {};
+		// The other keys of these sections have an effect only with fencing, and with an address.
+		const bases = {
+			fencing: name !== 'mode' && { mode: 'power-off' },
+			rabbitmq: { url: 'http://mq' },
+		};
+		const base = new Map(Object.entries(bases)).get(section) || {};
 		const without = minimalConfig(name ? { [section]: base } : {});
 		const written = minimalConfig({ [section]: name ? { ...base, [name]: value } : value });
 		// The configuration also tells whether the operator has decided on these two.

@@ -141,6 +141,7 @@ export function leftOverFrom(
 		...(refused_records && { refused_records }),
 		...(queued_requests && { queued_requests }),
 		...(last.has_unread_queue && { has_unread_queue: true }),
+		...(last.departed && { departed: last.departed }),
 	};
 }
 

@@ -19,7 +19,7 @@ import type { Circumstances, VmReading } from './reading.ts';
  * checks the VM's task. A reboot checks the task first, and so does no harm.
  */
 const guestStartingActions = ['start', 'resume', 'rescue', 'unrescue', 'restore', 'unshelve'];
-const stateChangingActions = ['stop', 'suspend', 'shelve', 'rebuild'];
+const stateChangingActions = ['stop', 'suspend', 'shelve', 'rebuild', 'detach_volume'];
 
 export const startsGuest = (action: string | undefined): boolean =>
 	guestStartingActions.includes(action ?? '');
@@ -53,10 +53,29 @@ export const mayShowReplay =
 		list.heard_at !== undefined ||
 		(recovery === 'over' && blockedAt === undefined && (updatedAt ?? 0) > createdAt);
 
-/** Whether the host has yet to take its queue, or not all logs have been read since it did. */
-export function hasUnreadQueue(list: VmList, { departures = [], logs }: VmReading, now: EpochMs) {
-	const hasHadTime = now - (list.heard_at ?? Infinity) >= timersMs.powerStateSync;
-	return departures.some(({ vm }) => !hasHadTime || !logs.has(vm));
+/** Returns the ids of the VMs that had left the host, and whose records Nova has deleted with them. */
+export const vanishedVms = (
+	{ departed = {} }: VmList,
+	departures: readonly Evacuation[],
+): string[] => Object.keys(departed).filter((id) => !departures.some(({ vm }) => vm === id));
+
+/**
+ * Returns the list's fields for as long as the host has yet to take its queue, or not all logs have been
+ * read since it did. `last` is the list before this reading.
+ */
+export function unreadQueueAfter(
+	last: VmList,
+	{ heard_at = Infinity }: VmList,
+	{ departures = [], logs }: VmReading,
+	now: EpochMs,
+): Pick<VmList, 'has_unread_queue' | 'departed'> {
+	const hasHadTime = now - heard_at >= timersMs.powerStateSync;
+	const unjudged = vanishedVms(last, departures).filter((id) => !hasHadTime && !logs.has(id));
+	if (unjudged.length === 0 && departures.every(({ vm }) => hasHadTime && logs.has(vm))) return {};
+	const earlier = Object.entries(last.departed ?? {}).filter(([id]) => unjudged.includes(id));
+	// The records are in the order of their age, the newest first.
+	const moves = departures.toReversed().flatMap(({ vm, to }) => (to ? [[vm, to] as const] : []));
+	return { has_unread_queue: true, departed: Object.fromEntries([...earlier, ...moves]) };
 }
 
 const requestsBefore = ({ createdAt = -Infinity }: Evacuation, log: ActionLog): VmAction[] =>
@@ -69,4 +88,15 @@ export function replayedActionOf(record: Evacuation, log: ActionLog, list: VmLis
 		changedAt > movedAt ? name : [],
 	);
 	return names.find(startsGuest) ?? names.find((name) => stateChangingActions.includes(name));
+}
+
+/** Whether a VM that is gone was deleted by a request from before its last evacuation. */
+export function isDeletedByReplay(log: ActionLog): boolean {
+	const [deletion, move] = ['delete', 'evacuate'].map((name) =>
+		log.find((one) => one.name === name),
+	);
+	if (!deletion || !move) return false;
+	return (
+		log.indexOf(move) < log.indexOf(deletion) && (deletion.changedAt ?? 0) > (move.at ?? Infinity)
+	);
 }

@@ -21,7 +21,7 @@ import { hostMatcher } from '../../model/host-match.ts';
 import type { Evacuation } from '../../model/openstack.ts';
 import type { ListedVm, StrayGuest, VmList } from '../../model/vm-list.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { replayedActionOf } from './old-requests.ts';
+import { isDeletedByReplay, replayedActionOf, vanishedVms } from './old-requests.ts';
 import { namedVmOf, type VmReading } from './reading.ts';
 
 /** Returns the facts of the host that has this name in Nova. Null if no host or several match. */
@@ -148,6 +148,16 @@ function withReplayedAction(
 	};
 }
 
+/** The old host has deleted the VM in Nova, but only its new host could have stopped its guest. */
+function withReplayedDeletion(
+	entry: StrayGuest | undefined,
+	vm: VmHistory['vm'],
+	to: string,
+): StrayGuest {
+	const hosts = [...new Set([...(entry?.acknowledged ? [] : (entry?.hosts ?? [])), to])].sort();
+	return { ...vm, hosts, records: [noRecord], is_replayed: true, action: 'delete' };
+}
+
 /** Returns the list's new `overlaps`: an entry for each VM that may have a stray guest. */
 export function strayGuestsAfter(
 	list: VmList,
@@ -156,13 +166,18 @@ export function strayGuestsAfter(
 ): StrayGuest[] {
 	const [{ overlaps: entries = [] }, { evacuations, departures = [], onHost }] = [list, reading];
 	const records = [...evacuations, ...departures];
-	const ids = new Set([...entries.map(({ id }) => id), ...records.map(({ vm }) => vm)]);
+	const deleted = vanishedVms(list, departures).filter((id) =>
+		isDeletedByReplay(reading.logs.get(id) ?? []),
+	);
+	const ids = new Set([...entries.map(({ id }) => id), ...records.map(({ vm }) => vm), ...deleted]);
 	return [...ids].flatMap((id) => {
 		const last = entries.find((entry) => entry.id === id);
 		const listedVm = listed.find((vm) => vm.id === id);
 		const vm = namedVmOf(last ?? listedVm ?? reading.elsewhere.get(id) ?? { id, name: id });
 		const hasNeverLeft = !!listedVm && !listedVm.on && onHost.some((one) => one.id === id);
 		const entry = entryAfter({ vm, last, hasNeverLeft, evacuations }, list);
+		const to = deleted.includes(id) && list.departed?.[id];
+		if (to) return withReplayedDeletion(entry, vm, to);
 		return withReplayedAction(entry, vm, list, reading) ?? [];
 	});
 }

@@ -22,7 +22,7 @@ import {
 import { isByOwner } from './action-log.ts';
 import { judgeNewStops, newStopsOn } from './boot-evidence.ts';
 import { locksAfter, movesAfter, searchesLocks, uncountedRecords } from './masakari-activity.ts';
-import { hasUnreadQueue } from './old-requests.ts';
+import { unreadQueueAfter } from './old-requests.ts';
 import { queuedRequestsAfter } from './queued-requests.ts';
 import { allVmsIn, type Circumstances, namedVmOf, type VmReading } from './reading.ts';
 import { stopCauseOf, withEvidence } from './states.ts';
@@ -214,6 +214,7 @@ export function withReading(
 		timed_out_at,
 		queued_requests,
 		has_unread_queue,
+		departed: ____,
 		...list
 	} = kept;
 
@@ -247,7 +248,7 @@ export function withReading(
 		...((harmless.length > 0 || hasMarkedRecord) && { harmless_records: harmless }),
 		...(refused.length > 0 && { refused_records: refused }),
 		...(queued.length > 0 && { queued_requests: queued }),
-		...(hasUnreadQueue(list, reading, now) && { has_unread_queue: true }),
+		...unreadQueueAfter(last, list, reading, now),
 		...(hasStopped && { stopped_at: stopped_at ?? now }),
 		...(!vms.some(isDown) && { running_at: running_at ?? now }),
 	};

@@ -18,6 +18,7 @@ import {
 	mayHaveOldRequests,
 	mayShowReplay,
 	replayedActionOf,
+	vanishedVms,
 } from '../decide/old-requests.ts';
 import type { Circumstances, VmReading } from '../decide/reading.ts';
 import { mayBeRefused, requestsOf, withReason } from '../decide/refusals.ts';
@@ -197,8 +198,10 @@ export async function readVms(
 		...logsToRead(list, reading, circumstances),
 		...departures.filter(mayShowReplay(list, found.service, circumstances)).map(({ vm }) => vm),
 	]);
+	// Nova keeps the action log of a deleted VM.
+	const vanished = records && mayHaveOldRequests(list) ? vanishedVms(list, departures) : [];
 	const logs = await readEach(
-		[...logged].filter((id) => elsewhere.get(id) !== null),
+		[...new Set([...[...logged].filter((id) => elsewhere.get(id) !== null), ...vanished])],
 		nova.readActions,
 		context,
 	);
