@@ -133,7 +133,7 @@ const hangs: Readonly<Record<string, readonly [(story: Story) => unknown, RegExp
 			makeRoom('n02');
 			cloud.nova.onAction = () => cloud.machine('n02').enter('off');
 		},
-		/a host that failed just then: n02\. .*delete_queue .* compute\.n02.*--state error vm1/,
+		/a host that failed just then: n02\. .*delete_queue .*\$q\.n02.*--state error vm1/,
 	],
 	'its destination reboots during the rebuild': [
 		async ({ cloud, makeRoom, until }) => {

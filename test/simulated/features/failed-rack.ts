@@ -43,7 +43,7 @@ export async function play({
 	const { settings } = await loadConfigFor(
 		{
 			fencing: 'power-off',
-			features: hasCeph ? ['recover-after', 'block'] : ['recover-after'],
+			features: ['recover-after', 'deletes-queues', ...(hasCeph ? (['block'] as const) : [])],
 		},
 		otherSettings,
 	);

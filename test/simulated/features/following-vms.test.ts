@@ -10,7 +10,7 @@ import { startCloud } from './operated-cloud.ts';
 
 /** n01 hangs, and no host has room. Returns when its notification has this status. */
 async function withoutRoom(status: 'error' | 'failed') {
-	const story = await startCloud({ vmCount: 1 });
+	const story = await startCloud({ vmCount: 1, keepsQueues: true });
 	const { cloud } = story;
 	cloud.nova.fullHosts = new Set(cloud.hosts);
 	cloud.machine('n01').fail('hung', 20);
@@ -84,7 +84,7 @@ async function withQueuedRequest() {
 test('a request to a dead destination is followed beyond the outage, and its replay gets an alert with the repair', async () => {
 	const { cloud, vm, wait, until, run, pages, events } = await withQueuedRequest();
 	const { nova } = cloud;
-	assert.match((await run(restartVms, 'n01')).text, /rabbitmqctl delete_queue .* compute\.n02/);
+	assert.match((await run(restartVms, 'n01')).text, /rabbitmqctl delete_queue .*\$q\.n02/);
 
 	nova.fullHosts = new Set();
 	evacuate(nova, vm, 'admin');

@@ -16,7 +16,7 @@ async function afterEvacuation(
 	request?: 'start' | 'stop' | 'reboot' | 'delete',
 	variant: Variant = {},
 ) {
-	const story = await startCloud(variant);
+	const story = await startCloud({ keepsQueues: true, ...variant });
 	const { cloud, own, until, wait, events } = story;
 	const [{ nova }, vm = assert.fail()] = [cloud, own[0]];
 	vm.name = 'db';

@@ -19,11 +19,16 @@ interface Variant {
 	readonly vmCount?: number;
 	readonly evacuatesAll?: boolean;
 	readonly otherSettings?: object;
+	/** hostmonitor has no login in RabbitMQ. */
+	readonly keepsQueues?: boolean;
 }
 
 export async function startCloud(variant: Variant = {}) {
 	const { fencing = 'power-off', features = [], vmCount = 2, evacuatesAll = true } = variant;
-	const { settings, capacity } = await loadConfigFor({ fencing, features }, variant.otherSettings);
+	const { settings, capacity } = await loadConfigFor(
+		{ fencing, features: variant.keepsQueues ? features : [...features, 'deletes-queues'] },
+		variant.otherSettings,
+	);
 	const hosts = hostNames(variant.hostCount ?? 4);
 	const cloud = new Cloud(1, hosts, { ...settings, masakariWaitMs: 60_000 });
 	const { time, nova, engine } = cloud;

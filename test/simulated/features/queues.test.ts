@@ -7,10 +7,10 @@ import { evacuate } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { startCloud } from './operated-cloud.ts';
 
-type Variant = NonNullable<Parameters<typeof startCloud>[0]>;
+type Variant = Parameters<typeof startCloud>[0];
 
-async function startWithLogin({ features = [], ...variant }: Variant = {}) {
-	const story = await startCloud({ ...variant, features: [...features, 'deletes-queues'] });
+async function startWithLogin(variant?: Variant) {
+	const story = await startCloud(variant);
 	await story.wait(100);
 	const [{ nova }, vm = assert.fail()] = [story.cloud, story.own[0]];
 	const codes = () => story.events.map(({ kind, code }) => `${kind} ${code}`);
@@ -114,7 +114,7 @@ test('a cell without permissions is told while its hosts live, and return --powe
 });
 
 test('without the section, return --power-on asks before it starts an evacuated host', async () => {
-	const { cloud, run, until, events } = await startCloud();
+	const { cloud, run, until, events } = await startCloud({ keepsQueues: true });
 	cloud.machine('n01').fail('off', 100);
 	await until(() => events.some(({ kind }) => kind === 'host-recovered'));
 	assert.match(events[0]?.text ?? '', /Next: before it boots, delete its queue in RabbitMQ/);
