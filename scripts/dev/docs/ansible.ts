@@ -38,6 +38,7 @@ const specDetails: Readonly<Record<string, object>> = {
 	hostmonitor_computes: { type: 'list' },
 	hostmonitor_fence_packages: { type: 'list' },
 	hostmonitor_bmc: { type: 'raw' },
+	hostmonitor_rabbitmq: { type: 'raw' },
 	// The role checks it, with a message that explains `off`.
 	hostmonitor_fencing: { type: 'raw' },
 };

@@ -100,6 +100,7 @@ before(async () => {
 		hostmonitor_masakari: { endpoint: 'http://10.77.0.1:15868/v1', auth: 'none' },
 		// No host is protected in this mode, and the playbook must still succeed.
 		hostmonitor_mode: 'observe',
+		hostmonitor_rabbitmq: 'none',
 		hostmonitor_events: ['/usr/lib/hostmonitor/events/webhook', '/etc/hostmonitor/events.curl'],
 		hostmonitor_events_curl: 'url = "http://127.0.0.1:8080"',
 		hostmonitor_events_apprise: 'json://127.0.0.1:8080',

@@ -46,6 +46,7 @@ const variables = () => ({
 	hostmonitor_bmc_username: 'admin',
 	hostmonitor_bmc_password: bmcPassword,
 	hostmonitor_bmc_defaults: { options: { cipher: 3 } },
+	hostmonitor_rabbitmq: 'none',
 	hostmonitor_events: ['/bin/true'],
 	hostmonitor_config: { confirm: `${confirmSeconds}s`, vm_disks: 'shared' },
 });

@@ -47,6 +47,7 @@ function writeInventory(computes: Readonly<Record<string, object>>): void {
 		hostmonitor_management_interface: 'host0',
 		hostmonitor_storage_interface: 'host0',
 		hostmonitor_masakari: { endpoint: 'http://10.77.0.1:15868/v1', auth: 'none' },
+		hostmonitor_rabbitmq: 'none',
 		hostmonitor_events: ['/bin/true'],
 		hostmonitor_config: { vm_disks: 'shared' },
 		hostmonitor_fencing: 'power-off',

@@ -62,6 +62,7 @@ function writeInventory(): void {
 		hostmonitor_storage_interface: 'host0',
 		hostmonitor_masakari: { endpoint: 'http://10.77.0.1:15868/v1', auth: 'none' },
 		hostmonitor_matrix: pathOf('matrix.yaml'),
+		hostmonitor_rabbitmq: 'none',
 		hostmonitor_events: ['/bin/true'],
 		hostmonitor_config: { vm_disks: 'shared' },
 	};

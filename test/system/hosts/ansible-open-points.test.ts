@@ -33,6 +33,7 @@ const unsafeFiles = {
 };
 const unsafeCloud = {
 	hostmonitor_controllers: ['h1', 'h2'],
+	hostmonitor_rabbitmq: {},
 	_hostmonitor_volume_hosts: [],
 	_hostmonitor_old_monitor: { stdout: 'systemctl disable --now masakari-host-monitor' },
 };
@@ -42,6 +43,7 @@ const allPoints = [
 	'process_unfinished_notifications_interval',
 	'wait_period_after_evacuation',
 	'resume_guests_state_on_host_boot',
+	'hostmonitor_rabbitmq',
 	'hostmonitor_events',
 	"Masakari's own host monitor",
 ];

@@ -19,7 +19,7 @@ const flattened = (tasks: unknown): Task[] =>
 
 const secretVariables = [
 	'hostmonitor_(bmc_password|bmc_defaults|events_curl|events_apprise|repository)',
-	'_hostmonitor_(keys_text|clouds_text|fencing_text|file_text|input_files|to_keep)',
+	'_hostmonitor_(keys_text|clouds_text|fencing_text|file_text|input_files|to_keep|rabbitmq_password)',
 	'_hostmonitor_(all_keys|installers)\\.stdout\\w*',
 ].join('|');
 

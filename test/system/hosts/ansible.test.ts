@@ -161,6 +161,7 @@ function writeInventory({ vars, children }: Inventory = kollaInventory(computes)
 		hostmonitor_clouds: join(workDir, 'clouds.yaml'),
 		hostmonitor_admin: 'admin',
 		hostmonitor_fencing: 'none',
+		hostmonitor_rabbitmq: 'none',
 		hostmonitor_events: ['/bin/true'],
 	};
 	const all = { vars: { ...unevaluableVariables, ...vars, ...roleVars }, children };

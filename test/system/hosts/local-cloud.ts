@@ -41,6 +41,7 @@ export function checkCloud(exitCode: 0 | 2, files: Files, more: object, options:
 		hostmonitor_computes: ['h2'],
 		hostmonitor_management_interface: 'eth0',
 		hostmonitor_storage_interface: 'eth1',
+		hostmonitor_rabbitmq: 'none',
 		_hostmonitor_host: '{{ inventory_hostname }}',
 		_hostmonitor_own_interfaces: { management: 'eth0', tenant: 'eth0', storage: 'eth1' },
 		_hostmonitor_addresses: { management: '10.0.0.21', storage: '10.2.0.21' },

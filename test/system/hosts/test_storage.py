@@ -452,6 +452,7 @@ def points_of(*engines: str, nova: str = "", **facts: Any) -> str:
         "disks": {},
         "resuming_hosts": [],
         "engines": [],
+        "rabbitmq_obstacles": [],
         "own_retrying_engines": [],
         "has_keystone": True,
         "has_alerts": True,

@@ -54,6 +54,7 @@ function writeInventory(): void {
 		hostmonitor_bmc_password: bmcPassword,
 		hostmonitor_bmc_defaults: { options: { cipher: 3 } },
 		hostmonitor_kdump: true,
+		hostmonitor_rabbitmq: 'none',
 		hostmonitor_events: ['/bin/true'],
 		// These tests fail one host several times within an hour.
 		hostmonitor_config: { storm: { per_hour: 50 }, vm_disks: 'shared' },

@@ -2,6 +2,7 @@
 
 import { identityOf, setHardware } from '../hosts/hardware.ts';
 import type { Hosts } from '../hosts/hosts.ts';
+import { startRabbitmq } from '../hosts/rabbitmq.ts';
 
 export interface Member {
 	/** Its name in the tutorial, which is also its hostname. */
@@ -20,6 +21,8 @@ export const computes = membersOf('compute', controllers.length);
 export const bridgeAddress = '10.77.0.1';
 /** On the storage network. */
 export const cephAddress = '10.80.0.100';
+/** That of control-1 on the management network, which runs the only node of RabbitMQ. */
+export const internalAddress = '10.78.0.1';
 export const keystonePort = 5000;
 /** The port of the server behind the imitated `openstack` command. */
 export const httpPort = 8080;
@@ -75,7 +78,8 @@ const controllerFiles = {
 };
 const computeFiles = {
 	'nova-compute/ceph.conf': cephConf,
-	'nova-compute/nova.conf': `[libvirt]\nimages_type = rbd\nrbd_user = nova
+	'nova-compute/nova.conf': `[DEFAULT]\ntransport_url = rabbit://openstack:secret@${internalAddress}:5672//
+[libvirt]\nimages_type = rbd\nrbd_user = nova
 [service_user]\nsend_service_user_token = true\n`,
 };
 
@@ -87,7 +91,9 @@ export async function prepareController(hosts: Hosts, member: Member): Promise<v
 		await writeFile(hosts, member, `/etc/kolla/${path}`, text);
 	const monitor = 'kolla-masakari_hostmonitor-container';
 	await startUnit(hosts, member, monitor, '[Service]\nExecStart=sleep infinity');
-	await hosts.sh(member.host, 'ln -s /usr/bin/true /usr/local/bin/docker');
+	const names = computes.map(({ name }) => name);
+	if (member.number === 1) await startRabbitmq(hosts, member.host, internalAddress, names);
+	else await hosts.sh(member.host, 'ln -s /usr/bin/true /usr/local/bin/docker');
 }
 
 /** The host has a BMC, and its VMs' disks in Ceph. */

@@ -1,6 +1,6 @@
 /**
  * Follows docs/tutorial.md on six Debian hosts, and takes each of its code blocks in turn. Consul, Ansible,
- * ssh, Ceph, the fence agent and ipmitool are real. kolla-ansible, OpenStack and its client are imitated, and
+ * ssh, Ceph, the fence agent and ipmitool are real. kolla-ansible, RabbitMQ, OpenStack and its client are imitated, and
  * the BMCs are simulated. Each test continues from the previous one.
  */
 
@@ -16,6 +16,7 @@ import { eventually } from '#test/support/eventually.ts';
 import { bmcPassword } from '#test/support/fence/bmc.ts';
 import { provideFencePackages } from '../hosts/fence-packages.ts';
 import { type Hosts, startHosts } from '../hosts/hosts.ts';
+import { deletedQueuesFile } from '../hosts/rabbitmq.ts';
 import {
 	bridgeAddress,
 	computes,
@@ -183,6 +184,7 @@ step('step 7 moves the VM off the host that has lost its power, and sends a mail
 	await eventually(hasMail, { timeoutMs: 400_000, what: 'the mail about the recovery' });
 	assert.match(await runBlock(7), /ACTIVE compute-[12]/);
 	assert.deepEqual(logged('notification'), ['notification STOPPED compute-3']);
+	assert.match(await hosts.sh('h1', `cat ${deletedQueuesFile}`), /^compute\.compute-3$/m);
 });
 
 const readStatus = () => run('ssh control-1 hostmonitor status');

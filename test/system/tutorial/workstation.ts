@@ -13,13 +13,15 @@ import {
 	computes,
 	controllers,
 	httpPort,
+	internalAddress,
 	keystonePort,
 	sshAddressOf,
 } from './cloud.ts';
 
 const inventory = `[control]\ncontrol-[1:3]\n[compute]\ncompute-[1:3]\n[all:vars]\nansible_user=root
-[nova-api:children]\ncontrol\n[cinder-volume:children]\ncontrol\n[masakari-engine:children]\ncontrol\n`;
+[rabbitmq:children]\ncontrol\n[nova-api:children]\ncontrol\n[cinder-volume:children]\ncontrol\n[masakari-engine:children]\ncontrol\n`;
 const globals = {
+	kolla_internal_vip_address: internalAddress,
 	network_interface: 'br-mgmt',
 	tunnel_interface: 'br-tenant',
 	nova_backend_ceph: 'yes',

@@ -9,9 +9,11 @@ import { consulBinary } from '#test/support/consul/agent.ts';
 import { provideFencePackages } from '../fence-packages.ts';
 import { identityOf, setHardware } from '../hardware.ts';
 import { type Hosts, sshKey } from '../hosts.ts';
+import { startRabbitmq } from '../rabbitmq.ts';
 import { markers } from './markers.ts';
 
-const [bridge, pdu] = ['10.77.0.1', '10.77.0.5'];
+const [bridge, controller, pdu] = ['10.77.0.1', '10.77.0.2', '10.77.0.5'];
+const novaConf = `[DEFAULT]\ntransport_url = rabbit://nova:${markers.novaRabbitPassword}@${controller}:5672//\n`;
 const passwordFile = '/etc/bmc-password';
 
 /** The state of an outlet of an APC MasterSwitch, without the outlet's number. 1 is on, and 2 is off. */
@@ -72,6 +74,11 @@ export async function prepareHosts(hosts: Hosts, downloadDir: string): Promise<v
 	const writePassword = `useradd --system --user-group consul && cat >${passwordFile} && chown consul ${passwordFile}`;
 	await hosts.sh('h1', writePassword, { input: markers.ipmiScriptPassword });
 	for (const number of [2, 3]) await setHardware(hosts, `h${number}`, identityOf(number));
+	await startRabbitmq(hosts, 'h1', controller, ['h2', 'h3']);
+	// /srv is not searched for secrets, so any other copy of Nova's password is a leak.
+	const writeNovaConf =
+		'mkdir -p /srv/kolla/nova-compute && cat >/srv/kolla/nova-compute/nova.conf';
+	for (const host of ['h2', 'h3']) await hosts.sh(host, writeNovaConf, { input: novaConf });
 }
 
 const ipmi = (ipport: number, login: object) => ({
@@ -112,6 +119,8 @@ export function writeOperatorFiles(folder: string, packageFile: string): string[
 		hostmonitor_matrix: join(folder, 'matrix.yaml'),
 		hostmonitor_clouds: join(folder, 'clouds.yaml'),
 		hostmonitor_admin: 'admin',
+		node_config_directory: '/srv/kolla',
+		hostmonitor_rabbitmq: { url: `http://${controller}:15672` },
 		hostmonitor_fencing: 'power-off',
 		hostmonitor_block: { key: markers.cephKey, mon_host: bridge },
 		hostmonitor_events: ['/usr/lib/hostmonitor/events/apprise', '/etc/hostmonitor/events.apprise'],
@@ -136,7 +145,7 @@ export function writeOperatorFiles(folder: string, packageFile: string): string[
 	};
 	const files = {
 		'inventory.yml': JSON.stringify({
-			control: { hosts: { h1: { ansible_host: '10.77.0.2' } } },
+			control: { hosts: { h1: { ansible_host: controller } } },
 			compute: { hosts: computeHosts },
 			all: { vars },
 		}),

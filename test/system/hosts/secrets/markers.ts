@@ -15,6 +15,7 @@ export const markers = {
 	webhookToken: 'Di8webhookSa4TcXq2',
 	apprisePassword: 'Lo6appriseGz5BwHy3',
 	adminPassword: 'Rf1adminNv9UjCk7Ep',
+	novaRabbitPassword: 'Ta4novaBm7XcRe2Ky5',
 	vaultPassword: 'Ek3vaultQh8MxZs6Wi',
 } as const;
 

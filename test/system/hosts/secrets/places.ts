@@ -17,6 +17,7 @@ export async function readGeneratedSecrets(keys: string, hosts: Hosts): Promise<
 		rootSecret,
 		keysArchive: keys.split('\n')[5],
 		credentialSecret: /application_credential_secret\W+([\w-]+)/.exec(clouds)?.[1],
+		rabbitPassword: (await tar('-xO', './rabbitmq.password')).trim(),
 		// All networks have the same interface, so they share one Consul cluster.
 		gossipKey: derived.gossipKey('management'),
 		managementToken: derived.token(tokenPurposes.management),

@@ -18,6 +18,7 @@ import { buildPackages } from '#test/support/package.ts';
 import { withParentDeathSignal } from '#test/support/processes.ts';
 import { ansibleBinDir } from '../ansible-releases.ts';
 import { type Hosts, startHosts } from '../hosts.ts';
+import { deletedQueuesFile } from '../rabbitmq.ts';
 import { cephProofFile, prepareHosts, writeOperatorFiles } from './cloud.ts';
 import { markers, type Secrets, secretsIn, vmName } from './markers.ts';
 import { askConsul, type HostFile, readFilesWith, readGeneratedSecrets } from './places.ts';
@@ -196,9 +197,10 @@ const playbookFolderLeaks = () =>
 		.filter((name) => !operatorFiles.includes(name) && statSync(inFolder(name)).isFile())
 		.flatMap((name) => leaksIn(`the playbook's ${name}`, readFileSync(inFolder(name), 'latin1')));
 
-/** These secrets must stay on the control node. */
+/** These secrets must stay on the control node, or in nova.conf. */
 const keptFromHosts = [
 	'adminPassword',
+	'novaRabbitPassword',
 	'vaultPassword',
 	'rootSecret',
 	'keysArchive',
@@ -208,6 +210,7 @@ const keptFromComputeHosts = [
 	...keptFromHosts,
 	...Object.keys(markers),
 	'credentialSecret',
+	'rabbitPassword',
 	'managementToken',
 	'controllerToken',
 ];
@@ -258,6 +261,15 @@ test('the failed host was powered off with its secrets, and Ceph was asked', asy
 	// hostmonitor notifies only when the outlets of the PDU are off, too.
 	assert.equal(await untilLogged('notified'), 'notified h2: IPMI off, Redfish Off');
 	await hosts.sh('h1', `test -e ${cephProofFile}`);
+});
+
+test("the failed host's queue was deleted, with a password that only root and Consul can read", async () => {
+	await eventually(
+		async () => (await hosts.sh('h1', `cat ${deletedQueuesFile} || true`)).includes('compute.h2'),
+		{ what: 'the deletion' },
+	);
+	const access = await hosts.sh('h1', "stat -c '%a %U:%G' /etc/hostmonitor/rabbitmq.password");
+	assert.equal(access, '640 root:consul');
 });
 
 test('the pollers have seen the programs that get secrets', () => {

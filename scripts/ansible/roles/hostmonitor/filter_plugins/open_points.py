@@ -170,6 +170,16 @@ def unread_points(facts: Facts) -> Points:
             )
 
 
+def queue_points(facts: Facts) -> Points:
+    if obstacles := facts["rabbitmq_obstacles"]:
+        yield (
+            "hostmonitor_rabbitmq: the playbook cannot set up the login with which hostmonitor deletes a dead host's "
+            f"queue in RabbitMQ. {' '.join(obstacles)} Or create the user yourself, and add the section rabbitmq to "
+            "hostmonitor_config. Only if you accept that a repaired host can start a VM that runs elsewhere, set "
+            "hostmonitor_rabbitmq: none. See docs/install-ansible.md#the-login-in-rabbitmq."
+        )
+
+
 def alert_points(facts: Facts) -> Points:
     if not facts["has_alerts"]:
         yield (
@@ -180,7 +190,16 @@ def alert_points(facts: Facts) -> Points:
 
 
 def open_points(facts: Facts) -> list[str]:
-    rules = [fencing_points, disk_points, retry_points, wait_points, resume_points, unread_points, alert_points]
+    rules = [
+        fencing_points,
+        disk_points,
+        retry_points,
+        wait_points,
+        resume_points,
+        unread_points,
+        queue_points,
+        alert_points,
+    ]
     return [point for rule in rules for point in rule(facts)]
 
 

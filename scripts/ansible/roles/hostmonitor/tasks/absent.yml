@@ -97,6 +97,14 @@
       changed_when: _hostmonitor_revoked.stdout | default('') is search(_hostmonitor_change_code)
       failed_when: false
 
+    # The user is deleted only where it has the password of these keys, so never that of another cloud.
+    - name: Delete the user in RabbitMQ
+      ansible.builtin.import_tasks: rabbitmqctl.yml
+      vars:
+        _hostmonitor_rabbitmq_request: { action: delete }
+        _hostmonitor_rabbitmq_targets: >-
+          {{ _hostmonitor_rabbitmq_nodes if _hostmonitor_manages_rabbitmq | bool and _hostmonitor_rabbitmq_password | length > 0 else [] }}
+
     - name: Remove the agents and the files, from the controllers first
       ansible.builtin.command:
         cmd: sh
@@ -113,12 +121,19 @@
       register: _hostmonitor_removed
       changed_when: _hostmonitor_removed.stdout | length > 0
 
-    - name: Show what remains, and fail if the credential could not be deleted
+    - name: Show what remains, and fail if the credential or the user in RabbitMQ could not be deleted
       ansible.builtin.debug:
         msg: "{{ _hostmonitor_lines.splitlines() }}"
       vars:
+        _hostmonitor_errors: "{{ _hostmonitor_rabbitmq_outcomes | hostmonitor_rabbitmq_errors }}"
+        # One node that answers is enough for its cluster.
+        _hostmonitor_keeps_user: "{{ _hostmonitor_errors | length > 0 and _hostmonitor_rabbitmq_outcomes | rejectattr('error') | list | length == 0 }}"
         _hostmonitor_lines: |
           hostmonitor is removed. Masakari's failover segments are unchanged.
+          {% if _hostmonitor_errors %}
+          The user in RabbitMQ {{ 'was not deleted' if _hostmonitor_keeps_user | bool else 'remains if one of these nodes belongs to another cluster' }}. {{ _hostmonitor_errors }}
+          Run the playbook again, or delete it with: rabbitmqctl delete_user {{ _hostmonitor_rabbitmq_username }}
+          {% endif %}
           {% if _hostmonitor_has_block | bool %}
           The package ceph-common stays on the controllers, because removing it can delete /etc/ceph.
           {% endif %}
@@ -127,9 +142,9 @@
           Run the playbook again, or delete it with: openstack application credential delete NAME
           {% elif _hostmonitor_left_out %}
           Not removed from {{ _hostmonitor_left_out | join(', ') }}. Run the playbook again when they are reachable.
-          {% elif _hostmonitor_path.keys_file is ansible.builtin.exists %}
+          {% elif _hostmonitor_path.keys_file is ansible.builtin.exists and not _hostmonitor_errors %}
           You can now delete {{ _hostmonitor_path.keys_file }}.
           {% endif %}
-      failed_when: _hostmonitor_revoked.rc | default(0) != 0
+      failed_when: _hostmonitor_revoked.rc | default(0) != 0 or _hostmonitor_keeps_user | bool
       when: not ansible_check_mode
       run_once: true

@@ -1,10 +1,13 @@
 # Builds each host's installer on the first controller, and runs the installers batch by batch.
 - name: Render each host's configuration
   ansible.builtin.set_fact:
-    # nova-facts.yml reads the comment.
+    # nova-facts.yml and rabbitmq-plan.yml read the comments.
     _hostmonitor_own_settings: |
       {{ _hostmonitor_settings | to_nice_yaml }}
       # found on the hosts: {{ _hostmonitor_nova_facts.notes | to_json(sort_keys=true) }}
+      {% if _hostmonitor_rabbitmq_plan.cells is defined %}
+      # found in transport_url: {{ _hostmonitor_rabbitmq_plan.cells | to_json(sort_keys=true) }}
+      {% endif %}
 
 # A single task generates all scripts, because in a delegated task `ansible_host` may still be the
 # delegating host's. The braces make sh read the whole script first. Ansible reads no output before

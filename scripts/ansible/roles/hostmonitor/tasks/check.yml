@@ -136,6 +136,16 @@
     quiet: true
   when: hostmonitor_state == 'present' and _hostmonitor_role == 'controller'
 
+# The message does not quote the variable, because a URL may have a password by mistake.
+- name: Check the form of hostmonitor_rabbitmq
+  ansible.builtin.assert:
+    that: hostmonitor_rabbitmq | hostmonitor_is_rabbitmq_choice
+    fail_msg: >-
+      hostmonitor_rabbitmq: write none, or a mapping with any of url, ca_file and username. The url is an address such as
+      http://10.0.0.10:15672, without a login, or a list of those. The ca_file is an absolute path. Nothing was changed.
+    quiet: true
+  run_once: true
+
 - name: Note each host's networks
   ansible.builtin.set_fact:
     _hostmonitor_own_networks: "{{ _hostmonitor_interfaces | list | sort | join(', ') }}"

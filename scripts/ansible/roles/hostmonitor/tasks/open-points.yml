@@ -53,6 +53,7 @@
       settings: "{{ _hostmonitor_openstack }}"
       engines: "{{ _hostmonitor_named_engines }}"
       own_retrying_engines: "{{ [_hostmonitor_settings.masakari.retrying_engines] | select('defined') | map('int') | list }}"
+      rabbitmq_obstacles: "{{ _hostmonitor_rabbitmq_plan.obstacles | default([]) }}"
       has_keystone: "{{ _hostmonitor_has_keystone | bool }}"
       has_alerts: "{{ (_hostmonitor_settings.events.run | default([]) or _hostmonitor_settings.metrics_dir | default('')) is truthy }}"
       kolla_config_dir: "{{ _hostmonitor_kolla_config_dir if _hostmonitor_is_kolla | bool else '' }}"

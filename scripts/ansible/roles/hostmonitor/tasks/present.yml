@@ -52,6 +52,9 @@
 - name: Change the hosts
   tags: install
   block:
+    - name: Prepare the configuration for an earlier package
+      ansible.builtin.import_tasks: rabbitmq-rollback.yml
+      when: _hostmonitor_role == 'controller' and _hostmonitor_predates_rabbitmq | bool
     - name: Install hostmonitor and its files
       ansible.builtin.import_tasks: packages.yml
     - name: Set up or remove the sender for kdump
@@ -63,6 +66,9 @@
       run_once: true
     - name: Prepare the keys
       ansible.builtin.import_tasks: keys.yml
+    - name: Set up the login in RabbitMQ
+      ansible.builtin.include_tasks: rabbitmq-login.yml
+      when: _hostmonitor_rabbitmq_plan.section is defined
     - name: Install the Consul agents
       ansible.builtin.import_tasks: agents.yml
     # Only now has every controller a configuration that does not need the file.

@@ -1,0 +1,245 @@
+/**
+ * Tests on this machine how the role sets up the login in RabbitMQ, with stand-ins for the brokers. test_rabbitmq.py
+ * has the rows of the rules, and secrets/ installs that login on real hosts.
+ */
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { execa, execaSync } from 'execa';
+import { slow, slowIf } from '#test/support/suites/slow.ts';
+import { type AnsibleRelease, ansibleBinDir, installAnsibleReleases } from './ansible-releases.ts';
+import { checkCloud, readRendered } from './local-cloud.ts';
+import { roleDir, runTasks, workDir, writeFakeProgram, writeTree } from './local-tasks.ts';
+import { fakeRabbitmq } from './rabbitmq.ts';
+
+const [password, novaPassword] = ['S3cretOfOurs', 'S3cretOfNova'];
+const permissions = { configure: '^compute(-alt)?\\.', write: '^$', read: '^$' };
+
+/** `docker` is kolla-ansible's broker, and the others are in LXC containers of these names. */
+type Broker = 'docker' | 'lxc1' | 'lxc2';
+const stateOf = (broker: Broker) => join(workDir, `${broker}.json`);
+const usersOf = (broker: Broker) => JSON.parse(readFileSync(stateOf(broker), 'utf8')).users;
+const resetBroker = (broker: Broker, users = {}) =>
+	writeFileSync(
+		stateOf(broker),
+		JSON.stringify({ queues: { '/': [], nova: [], nova_b: [], other: [] }, users }),
+	);
+
+const standIn = `python3 ${fakeRabbitmq} ${workDir}`;
+writeFakeProgram('docker', `[ "$2" != -i ] || { shift 3; exec ${standIn}/docker.json "$@"; }`);
+writeFakeProgram(
+	'lxc-attach',
+	`name=$2; shift 3
+	[ "$1" = ip ] || exec ${standIn}/$name.json "$@"
+	echo "2: eth1 inet 192.0.2.$(echo $name | tr -d a-z)/24"`,
+);
+
+resetBroker('docker');
+const api = execa('python3', [fakeRabbitmq, stateOf('docker'), 'serve', '127.0.0.1', '0'], {
+	reject: false,
+});
+after(() => api.kill());
+const port = Number(String(await once(api.stdout, 'data')));
+const url = `http://127.0.0.1:${port}`;
+
+const archive = execaSync('tar', ['-cz', '-C', writeTree({ 'rabbitmq.password': password }), '.'], {
+	encoding: 'base64',
+});
+const hostmonitor_keys = join(writeTree({ keys: archive.stdout }), 'keys');
+
+const novaFiles = (address: string, vhost: string) => ({
+	'kolla/nova-compute/nova.conf': `[DEFAULT]\ntransport_url = rabbit://nova:${novaPassword}@${address}:5672/${vhost}\n`,
+});
+const kolla = {
+	kolla_internal_vip_address: '127.0.0.1',
+	rabbitmq_management_port: port,
+	hostmonitor_rabbitmq: {},
+	hostmonitor_keys,
+};
+const importTasks = (file: string) => ({
+	import_role: { name: roleDir, tasks_from: file, rolespec_validate: false },
+});
+
+/** h1 is the controller. Each compute host has its own `transport_url`, as an address and a virtual host. */
+async function createUser(
+	cells: Readonly<Record<string, readonly [string, string]>>,
+	vars: object,
+	{ inventory = {}, options = [] as string[], release = 'usual' as AnsibleRelease } = {},
+) {
+	writeFakeProgram('ip', 'true');
+	const computes = Object.entries(cells).map(([host, cell]) => [
+		host,
+		{ node_config_directory: join(writeTree(novaFiles(...cell)), 'kolla') },
+	]);
+	const cloud = {
+		hostmonitor_controllers: ['h1'],
+		hostmonitor_computes: Object.keys(cells),
+		_hostmonitor_python: 'python3',
+		_hostmonitor_etc: workDir,
+		// Only a controller gets the password's file, whose group this machine may lack.
+		_hostmonitor_role: 'compute',
+	};
+	const output = await runTasks(
+		0,
+		'openstack-settings',
+		{ ...cloud, ...vars },
+		{
+			hosts: ['h1', ...Object.keys(cells)],
+			inventory: { ...Object.fromEntries(computes), ...inventory },
+			postTasks: [importTasks('rabbitmq-plan'), importTasks('rabbitmq-login')],
+			options: ['-vvv', '--diff', ...options],
+			release,
+		},
+	);
+	assert.doesNotMatch(output, /S3cret/);
+	return { hasChanged: /changed=[1-9]/.test(output) };
+}
+
+const twoCells = { h2: ['127.0.0.1', '/'], h3: ['127.0.0.1', 'nova_b'] } as const;
+
+for (const release of ['usual', 'oldest', 'newest'] as const) {
+	test(
+		`the ${release} ansible-core creates the user in each cell and nowhere else, once, and shows no password`,
+		slowIf(release !== 'usual'),
+		async () => {
+			if (release !== 'usual') await installAnsibleReleases();
+			resetBroker('docker');
+			assert.ok((await createUser(twoCells, kolla, { release })).hasChanged);
+			const { tags, permissions: granted } = usersOf('docker').hostmonitor;
+			assert.deepEqual(
+				[tags, granted],
+				[['management'], { '/': permissions, nova_b: permissions }],
+			);
+			const headers = { Authorization: `Basic ${btoa(`hostmonitor:${password}`)}` };
+			assert.equal((await fetch(`${url}/api/vhosts`, { headers })).status, 200);
+			assert.ok(!(await createUser(twoCells, kolla, { release })).hasChanged);
+		},
+	);
+}
+
+test('--check announces the user, and does not create it', slow, async () => {
+	resetBroker('docker');
+	assert.ok((await createUser(twoCells, kolla, { options: ['--check'] })).hasChanged);
+	assert.deepEqual(usersOf('docker'), {});
+});
+
+const containers = { lxc1: { physical_host: 'h1' }, lxc2: { physical_host: 'h1' } };
+const groupFile = join(writeTree({ 'groups.ini': '[rabbitmq_all]\nlxc1\nlxc2\n' }), 'groups.ini');
+
+test(
+	"each cell's own container gets the user, and loses it only if it has our password",
+	slow,
+	async () => {
+		for (const broker of ['lxc1', 'lxc2'] as const) resetBroker(broker);
+		const how = { inventory: containers, options: ['-i', groupFile] };
+		const vars = { hostmonitor_keys, hostmonitor_rabbitmq: { url: [url, url] } };
+		await createUser({ h2: ['192.0.2.1', 'nova'], h3: ['192.0.2.2', 'nova_b'] }, vars, how);
+		assert.deepEqual(usersOf('lxc1').hostmonitor.permissions, { nova: permissions });
+		assert.deepEqual(usersOf('lxc2').hostmonitor.permissions, { nova_b: permissions });
+
+		const foreign = { hostmonitor: { ...usersOf('lxc2').hostmonitor, hash: 'another' } };
+		resetBroker('lxc2', foreign);
+		const deletion = {
+			_hostmonitor_rabbitmq_request: { action: 'delete' },
+			_hostmonitor_rabbitmq_targets: '{{ _hostmonitor_rabbitmq_nodes }}',
+		};
+		await runTasks(0, 'rabbitmqctl', { ...vars, ...deletion }, how);
+		assert.deepEqual([usersOf('lxc1'), usersOf('lxc2')], [{}, foreign]);
+	},
+);
+
+const readyToAct = {
+	...kolla,
+	_hostmonitor_volume_hosts: [],
+	hostmonitor_events: ['/bin/true'],
+	hostmonitor_fencing: 'none',
+	hostmonitor_config: { vm_disks: 'local' },
+};
+const oneCell = novaFiles('127.0.0.1', 'nova');
+const userWith = (rights: object) => ({
+	hostmonitor: { hash: 'another', tags: ['management'], permissions: rights },
+});
+
+test(
+	'a user from a manual installation is taken over, and the section names the API',
+	slow,
+	async () => {
+		resetBroker('docker', userWith({ nova: permissions }));
+		assert.match(await checkCloud(0, oneCell, readyToAct), /"RabbitMQ: http.* virtual hosts nova"/);
+		assert.deepEqual(readRendered().rabbitmq, { url });
+	},
+);
+
+for (const [title, files, vars, users, cause] of [
+	['no transport_url', {}, {}, {}, /No nova\.conf with a transport_url .* on h2/],
+	['a missing virtual host', novaFiles('127.0.0.1', 'x'), {}, {}, /On h1: .* no virtual host x/],
+	['a broker outside the inventory', novaFiles('192.0.2.9', 'nova'), {}, {}, /group rabbitmq/],
+	["another cloud's user", oneCell, {}, userWith({ other: permissions }), /another cloud's/],
+	[
+		"a service's user",
+		oneCell,
+		{},
+		userWith({ nova: { ...permissions, read: '.*' } }),
+		/other rights/,
+	],
+	[
+		'an address that is not the API',
+		oneCell,
+		{ hostmonitor_rabbitmq: { url: `${url}/x` } },
+		{},
+		/On h1: \S+ it answers HTTP 404/,
+	],
+] as const) {
+	test(`${title} stops the mode act before any change`, slow, async () => {
+		resetBroker('docker', users);
+		const output = await checkCloud(2, files, { ...readyToAct, ...vars });
+		const [failure = ''] = /^fatal: .*hostmonitor_rabbitmq: the playbook.*/m.exec(output) ?? [];
+		assert.match(failure, cause, output);
+		assert.deepEqual(usersOf('docker'), users);
+	});
+}
+
+test(
+	'a run that leaves out all compute hosts keeps the cells of an earlier run',
+	slow,
+	async () => {
+		resetBroker('docker');
+		const note = '# found in transport_url: [{"addresses": ["127.0.0.1"], "vhost": "nova_b"}]\n';
+		const vars = { ...readyToAct, hostmonitor_computes: ['s1'] };
+		assert.match(await checkCloud(0, { 'hostmonitor.yaml': note }, vars), /virtual hosts nova_b"/);
+	},
+);
+
+const ownSection = { hostmonitor_config: { vm_disks: 'local', rabbitmq: { url } } };
+const previousPackage = { _hostmonitor_package_version: { stdout: '0.10.0' } };
+
+for (const [title, vars, section] of [
+	['none', { hostmonitor_rabbitmq: 'none' }, undefined],
+	['the mode observe', { hostmonitor_mode: 'observe' }, undefined],
+	["the operator's own section", ownSection, { url }],
+	['the package of 0.10.0', previousPackage, undefined],
+	['that package beside an own section', { ...previousPackage, ...ownSection }, undefined],
+] as const) {
+	test(`with ${title}, a run needs no broker`, slow, async () => {
+		await checkCloud(0, {}, { ...readyToAct, ...vars });
+		assert.deepEqual(readRendered().rabbitmq, section);
+	});
+}
+
+test('a rollback removes only the section from the installed configuration', async () => {
+	const [before, after] = ['mode: act\n', '\n# found on the hosts: {}\n'];
+	const section = 'rabbitmq:\n  url:\n  - http://a\n\n# cell b\n  - http://b\n';
+	const dir = writeTree({ h1: before + section + after });
+	// h2 is a new controller, and has no file.
+	const vars = { _hostmonitor_installed_config: `${dir}/{{ inventory_hostname }}` };
+	await runTasks(0, 'rabbitmq-rollback', vars, { hosts: ['h1', 'h2'] });
+	assert.equal(readFileSync(join(dir, 'h1'), 'utf8'), before + after);
+});
+
+test('the rules that are plain functions pass their own tests', async () => {
+	const tests = join(import.meta.dirname, 'test_rabbitmq.py');
+	await execa(join(ansibleBinDir(), 'python3'), ['-B', tests]);
+});
