@@ -21,6 +21,7 @@ import { provideFencePackages } from './fence-packages.ts';
 import { identityOf, setHardware } from './hardware.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
 import { hasPaused } from './playbook-output.ts';
+import { startRabbitmq } from './rabbitmq.ts';
 
 let workDir: string;
 let hosts: Hosts;
@@ -34,6 +35,15 @@ const listPackages = 'dpkg --get-selections | grep -vw deinstall';
 let initialPackages: string;
 const listKdumpFiles = 'find /etc/systemd/system -path "*kdump*"';
 
+const rabbitUrl = 'http://10.77.0.2:15672';
+/** As an operator would, because the compute hosts have no nova.conf that names a broker. */
+const createRabbitUser = `set -e
+	echo secret | install -m 640 -g consul /dev/stdin /etc/hostmonitor/rabbitmq.password
+	rabbitmqctl() { docker exec -i rabbitmq rabbitmqctl "$@" </etc/hostmonitor/rabbitmq.password; }
+	rabbitmqctl add_user hostmonitor
+	rabbitmqctl set_user_tags hostmonitor management
+	rabbitmqctl set_permissions -p / hostmonitor '^compute' '^$' '^$'`;
+
 const pathOf = (name: string) => join(workDir, name);
 
 /** Writes a guide's first examples, with the user and the cipher suite of the simulated BMCs. */
@@ -44,7 +54,10 @@ function writeExamples(page: string, names: readonly string[]): void {
 		const text = (examples[i] ?? assert.fail(`${page} has no example for ${name}`))
 			.replace('bmc_username: hostmonitor', 'bmc_username: admin')
 			.replace('username: hostmonitor', 'username: admin, cipher: 3')
-			.replace('{ metrics_dir', '{ vm_disks: shared, metrics_dir')
+			.replace(
+				'{ metrics_dir',
+				`{ vm_disks: shared, rabbitmq: { url: '${rabbitUrl}' }, metrics_dir`,
+			)
 			.replace('quote it', bmcPassword);
 		writeFileSync(pathOf(name), text);
 	}
@@ -253,6 +266,8 @@ describe('fencing with the playbook', slow, () => {
 		const input = '[DEFAULT]\nwait_period_after_evacuation = 360\n';
 		for (const file of ['masakari-engine/masakari.conf', 'nova-api/nova.conf'])
 			await hosts.sh('h1', `cat | install -D -m 644 /dev/stdin /etc/kolla/${file}`, { input });
+		await startRabbitmq(hosts, 'h1', '10.77.0.2', ['h2', 'h3']);
+		await hosts.sh('h1', createRabbitUser);
 		const ownVariables = {
 			hostmonitor_deployment_dir: workDir,
 			hostmonitor_mode: 'observe',

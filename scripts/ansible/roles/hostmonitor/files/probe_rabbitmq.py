@@ -16,7 +16,8 @@ TIMEOUT_SECONDS = 8
 def connect(url: urllib.parse.SplitResult, authority: dict[str, str]) -> http.client.HTTPConnection:
     if url.scheme == "http":
         return http.client.HTTPConnection(url.netloc, timeout=TIMEOUT_SECONDS)
-    text, path = authority["text"], authority["path"]
+    # A bundle's comments may have other characters, which Python refuses in a text.
+    text, path = authority["text"].encode("ascii", "ignore").decode(), authority["path"]
     context = ssl.create_default_context(cadata=text or None, cafile=None if text else path or None)
     # Node.js accepts a CA without the extensions that Python demands since 3.13.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT

@@ -150,6 +150,12 @@ argument_specs:
         description: How long a host must stay down on all networks before hostmonitor acts, such as C(110s). If it is empty,
           that is 45 s, or 80 s with C(hostmonitor_recommended).
         type: str
+      hostmonitor_rabbitmq:
+        description: How the controllers reach RabbitMQ's management API, to delete a dead host's queue. The playbook creates
+          the user, and finds the address for kolla-ansible and openstack-ansible. You can set C(url) (a list if there
+          are several brokers), C(ca_file) (a path on the controllers) and C(username). C(none) accepts that a repaired
+          host carries out old requests, and can start a VM that runs elsewhere.
+        type: raw
       hostmonitor_fence_packages:
         description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a BMC. By
           default they are those of the agents in use, such as C(fence-agents-ipmilan), without recommended packages.
