@@ -126,8 +126,21 @@ test('--check announces the user, and does not create it', slow, async () => {
 	assert.deepEqual(usersOf('docker'), {});
 });
 
-const containers = { lxc1: { physical_host: 'h1' }, lxc2: { physical_host: 'h1' } };
-const groupFile = join(writeTree({ 'groups.ini': '[rabbitmq_all]\nlxc1\nlxc2\n' }), 'groups.ini');
+writeFakeProgram('no-ssh', 'exit 255');
+// Without pipelining, Ansible passes the name of a temporary file, which would have the password.
+writeFakeProgram('python-on-stdin', '[ $# = 0 ] && exec python3');
+/** The containers' hosts are outside the play, and one of them is down. */
+const containers = {
+	lxc0: { physical_host: 'dead' },
+	lxc1: { physical_host: 'infra' },
+	lxc2: { physical_host: 'infra' },
+	dead: { ansible_connection: 'ssh', ansible_ssh_executable: join(workDir, 'no-ssh') },
+	infra: {},
+};
+const groupFile = join(
+	writeTree({ 'groups.ini': '[rabbitmq_all]\nlxc0\nlxc1\nlxc2\n' }),
+	'groups.ini',
+);
 
 test(
 	"each cell's own container gets the user, and loses it only if it has our password",
@@ -146,7 +159,8 @@ test(
 			_hostmonitor_rabbitmq_request: { action: 'delete' },
 			_hostmonitor_rabbitmq_targets: '{{ _hostmonitor_rabbitmq_nodes }}',
 		};
-		await runTasks(0, 'rabbitmqctl', { ...vars, ...deletion }, how);
+		const ansible_python_interpreter = join(workDir, 'python-on-stdin');
+		await runTasks(0, 'rabbitmqctl', { ...vars, ...deletion, ansible_python_interpreter }, how);
 		assert.deepEqual([usersOf('lxc1'), usersOf('lxc2')], [{}, foreign]);
 	},
 );

@@ -79,7 +79,7 @@ class Rabbitmq(unittest.TestCase):
         self.assertEqual(plan(earlier=[{"addresses": ["gone"], "vhost": "nova"}])["obstacles"], [])
 
     def test_the_forms_of_the_variable(self) -> None:
-        valid: list[Any] = ["none", None, {}, {"url": ["http://a:1", "https://b/api"], "ca_file": "/a", "username": "b"}]
+        valid: list[Any] = ["none", None, {}, {"url": ["http://a", "https://b/api"], "ca_file": "/a", "username": "b"}]
         invalid: list[Any] = ["off", False, {"url": []}, {"url": "http://u:p@a"}, {"uri": "a"}, {"username": "-p"}]
         self.assertEqual([each for each in valid + invalid if rabbitmq.is_valid_choice(each)], valid)
 

@@ -131,7 +131,8 @@
         _hostmonitor_lines: |
           hostmonitor is removed. Masakari's failover segments are unchanged.
           {% if _hostmonitor_errors %}
-          The user in RabbitMQ {{ 'was not deleted' if _hostmonitor_keeps_user | bool else 'remains if one of these nodes belongs to another cluster' }}. {{ _hostmonitor_errors }}
+          The user in RabbitMQ {{ 'was not deleted' if _hostmonitor_keeps_user | bool else 'remains in any cluster of which no node has answered' }}.
+          {{ _hostmonitor_errors }}
           Run the playbook again, or delete it with: rabbitmqctl delete_user {{ _hostmonitor_rabbitmq_username }}
           {% endif %}
           {% if _hostmonitor_has_block | bool %}

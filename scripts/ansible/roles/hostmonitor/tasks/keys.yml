@@ -39,7 +39,7 @@
       {% endif %}
       {% if _hostmonitor_rabbitmq_plan.section is defined %}
       # It is not derived from the secret, which a rotation replaces.
-      [ -s keys/rabbitmq.password ] || od -An -N24 -tx1 -w24 /dev/urandom | tr -d ' ' >keys/rabbitmq.password
+      [ -s keys/rabbitmq.password ] || printf %s $(od -An -v -N24 -tx1 /dev/urandom) >keys/rabbitmq.password
       {% endif %}
       [ -e /etc/hostmonitor/consul.token ] || touch /etc/hostmonitor/unfinished
       hostmonitor installer --role controller --keys keys --config hostmonitor.yaml any >/dev/null
