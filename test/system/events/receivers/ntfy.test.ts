@@ -41,7 +41,7 @@ test('an alarm with 300 VMs arrives through Apprise, with its whole text', async
 	const [arrived] = await messagesOf('alarm');
 	assert.equal(arrived?.title, event.env['HOSTMONITOR_SUBJECT']);
 	assert.ok(arrived?.message.startsWith(JSON.parse(event.stdin).text));
-	assert.match(arrived?.message ?? '', /^300 VMs: Bücher "0" 🚀, .* and 295 more$/m);
+	assert.match(arrived?.message ?? '', /^300 VMs: "Bücher \\"0\\" 🚀", .* and 295 more$/m);
 });
 
 test('by level, an event reaches only the URLs with its tag, and the test event all', async () => {
