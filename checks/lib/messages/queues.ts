@@ -20,7 +20,7 @@ export const queueMessages = {
 		summary: error
 			? 'hostmonitor cannot list the queues in RabbitMQ'
 			: `hostmonitor cannot see the queues of ${countText(names.length, 'host')} in RabbitMQ`,
-		...(names.length > 0 && { evidence: `Hosts: ${nameListText(names)}` }),
+		...(!error && { evidence: `Hosts: ${nameListText(names)}` }),
 		outlook:
 			'A host that fails would keep its queue, and at its boot could start a VM that runs elsewhere.',
 		next: error

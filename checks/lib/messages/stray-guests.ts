@@ -30,7 +30,8 @@ function strayGuestsWording({
 		return {
 			summary: `An old request to ${name} was replayed: ${vmsText(strays.length, 'may run although deleted')}`,
 			evidence: namesText(strays),
-			outlook: 'Such a guest can still write to volumes that Cinder counts as free.',
+			outlook:
+				'Such a guest can write to volumes that Cinder counts as free. If the VM had moved again, `openstack server list --all-projects --deleted --long` shows its last host.',
 			next: `${look}, and remove it with \`virsh destroy\`. Only then, run: ${fix}`,
 			fix,
 		};

@@ -107,7 +107,7 @@ export interface OpenStackFindingFacts {
 	'out-of-service': AboutHost<{ by_process_monitor?: true }>;
 	/** Nova has the host forced down, and it has no open incident. */
 	'forced-down': AboutHost;
-	/** `names` are the living hosts whose queues are not listed. With `error`, no list could be read. */
+	/** `names` are the hosts whose queues were not listed while they lived. With `error`, no list could be read. */
 	'queues-unseen': { names: readonly string[]; error?: string };
 	'queues-undeleted': { names: readonly string[]; error: string };
 	'return-waits': AboutHost<{ error: string }>;

@@ -34,7 +34,7 @@ import type { Incident } from '../model/incident.ts';
 import { isOwnNotification } from '../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../model/selection.ts';
 import type { World } from '../model/world.ts';
-import { hasLeftItsQueue } from '../vms/decide/dead-queues.ts';
+import { hasLeftItsQueueWhenReported } from '../vms/decide/dead-queues.ts';
 import { followRecovery, recordBaselineAndStartVms } from '../vms/track/follow.ts';
 import { deleteOutdatedKeys } from './clean-up.ts';
 
@@ -83,8 +83,8 @@ async function startQueueDeletion(
 	world: World,
 	context: Context,
 ) {
-	const names = stepsByHost(step).flatMap(({ host: { host, name, incident } }) =>
-		accepted.includes(host) && hasLeftItsQueue(host, incident, world) ? name : [],
+	const names = stepsByHost(step).flatMap(({ host: facts }) =>
+		accepted.includes(facts.host) && hasLeftItsQueueWhenReported(facts, world) ? facts.name : [],
 	);
 	if (names.length > 0) await context.startQueueDeletion?.(names);
 }

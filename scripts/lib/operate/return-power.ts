@@ -171,10 +171,17 @@ export async function takePowerStep(
 		);
 	if (power.kind === 'on' && !needsPowerCycle)
 		return wait('it has power, but is not back. Check its console and its links.');
-	const queue = await deleteQueueBeforeBoot(host, world, operator, { isDryRun });
+	const notYet = (why: string) => wait(`it is not started yet, because ${why}`);
+	// A host that runs keeps its queue until its power cycle is due.
+	const earlyObjection = power.kind === 'on' && (await readMovingObjection(host, world, operator));
+	if (earlyObjection) return notYet(earlyObjection);
+	const isOnlyTested = isDryRun || (power.kind === 'on' && !mayPowerCycle);
+	const queue = await deleteQueueBeforeBoot(host, world, operator, { isDryRun: isOnlyTested });
 	// This is read last, so that it is fresh at the power-on.
 	const objection = await readMovingObjection(host, world, operator);
-	if (objection !== null) return wait(`it is not started yet, because ${objection}`);
+	if (objection !== null) return notYet(objection);
+	if (queue === 'unknown')
+		return notYet('Nova does not show whether old requests can wait for it.');
 	if (queue && !mayKeep(queue)) return { kind: 'keeps-queue', queue };
 
 	if (power.kind === 'on') {

@@ -98,18 +98,20 @@ test('a deletion that keeps failing is told and tried again, and --yes does not 
 	assert.ok(codes().includes('controller-back queues-undeleted'), codes().join());
 });
 
-test('a cell without permissions is told while its hosts live, and return --power-on trusts no deletion', async () => {
+test('a cell without permissions is told, also after its last host has died, and return --power-on trusts no deletion', async () => {
 	const { cloud, broker, run, wait, events, evacuateWithWaitingStart } = await startWithLogin();
-	broker.hostsInOtherCell = new Set(['n01', 'n02']);
+	broker.hostsInOtherCell = new Set(['n01']);
 	await wait(300);
 	assert.deepEqual(
 		events.map(({ level, code }) => [level, code]),
 		[['warning', 'queues-unseen']],
 	);
-	assert.match(events[0]?.text ?? '', /Hosts: n01, n02/);
+	assert.match(events[0]?.text ?? '', /Hosts: n01\b/);
 	await evacuateWithWaitingStart();
+	await wait(600);
+	assert.ok(!events.some(({ kind }) => kind === 'controller-back'));
 	const refused = await run(returnHost, 'n01 --power-on');
-	assert.match(refused.text, /does not see all queues, such as that of n02/);
+	assert.match(refused.text, /does not see the queues of n01/);
 	assert.equal(cloud.machine('n01').state, 'off');
 });
 
@@ -125,4 +127,31 @@ test('without the section, return --power-on asks before it starts an evacuated 
 	const confirm = async () => statesWhenAsked.push(cloud.machine('n01').state) > 0;
 	assert.ok((await run(returnHost, 'n01 --power-on', { screen: { confirm } as never })).ok);
 	assert.deepEqual(statesWhenAsked, ['off']);
+});
+
+test('a deletion that fails gets no all-clear while Nova cannot say which hosts are evacuated', async () => {
+	const { cloud, nova, broker, vm, wait, codes } = await startWithLogin({ fencing: 'verify' });
+	broker.isApiAway = true;
+	cloud.machine('n01').enter('hung');
+	await wait(200);
+	assert.equal(evacuate(nova, vm, 'admin'), 200);
+	await wait(400);
+	nova.isAway = true;
+	await wait(600);
+	assert.deepEqual(
+		codes().filter((code) => code.endsWith('queues-undeleted')),
+		['controller-fails queues-undeleted'],
+	);
+});
+
+test('a reported host that has booted keeps its new queue', async () => {
+	const { cloud, nova, broker, until, wait } = await startWithLogin({ fencing: 'verify' });
+	nova.fullHosts = new Set(cloud.hosts);
+	cloud.machine('n01').enter('off');
+	await until(() => !broker.hasQueue('n01'));
+	cloud.machine('n01').enter('running');
+	await until(() => broker.hasQueue('n01'));
+	broker.deleteQueue = (host) => assert.fail(host);
+	await wait(200);
+	assert.deepEqual(cloud.bugs, []);
 });

@@ -3,6 +3,7 @@
 import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import { shorten } from '#core/messages/text.ts';
 import type { PublishedFinding } from '#core/model/annotations.ts';
+import { hostIdOf } from '#core/model/names.ts';
 import { isInForce, type World } from '#core/model/world.ts';
 import { countIfAllMoved } from '#core/vms/decide/empty-hosts.ts';
 import { alsoFoundText } from '../../messages/impairments.ts';
@@ -36,6 +37,10 @@ export const publishedCodes = alertCodes.filter((code) =>
 	['check', 'openstack'].includes(sourceOf(code)),
 );
 
+/** The check reads the hosts of `queues-unseen` again, because only a living host shows that its queue is hidden. */
+const hostsOf = (found: Finding): string[] =>
+	found.code === 'queues-unseen' ? found.why.names.map(hostIdOf) : [found.host ?? []].flat();
+
 /** Returns one finding for each code, so that the value does not grow with the cloud. */
 export function findingsToPublish(
 	findings: readonly Finding[],
@@ -51,7 +56,7 @@ export function findingsToPublish(
 		const { level, fix, summary, outlook, next, more, details } = worst;
 		const evidence = sentences(shorten(worst.evidence, 300), alsoFoundText(others));
 		const parts = { summary, evidence, outlook, next, more, details };
-		const hosts = [worst, ...others].flatMap(({ host }) => host ?? []).slice(0, 20);
+		const hosts = [worst, ...others].flatMap(hostsOf).slice(0, 20);
 		return { code, hosts, is_critical: level === levels.critical, fix, parts };
 	});
 }

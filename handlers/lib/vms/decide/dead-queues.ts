@@ -7,20 +7,15 @@
  * dropped request would leave one of them stuck.
  */
 
-import {
-	isComputeAlive,
-	keepsSendingHeartbeats,
-	sendsHeartbeats,
-	servicesOf,
-} from '../../decide/host/heartbeats.ts';
-import { type Incident, proofSourceOf } from '../../model/incident.ts';
+import { isComputeAlive, sendsHeartbeats, servicesOf } from '../../decide/host/heartbeats.ts';
+import { proofSourceOf } from '../../model/incident.ts';
 import type { ComputeService } from '../../model/openstack.ts';
-import type { Stored, World } from '../../model/world.ts';
+import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { noteOn } from './old-copies.ts';
 
 export type QueueFacts = Pick<World, 'stored' | 'settings' | 'services' | 'heartbeats'>;
 
-/** What stands in the way of deletions. `unseen` is null if Nova has not said which hosts live. */
+/** What stands in the way of deletions. `unseen` is null if RabbitMQ or Nova has not answered. */
 export interface QueueTrouble {
 	readonly listError: string | null;
 	readonly unseen: readonly string[] | null;
@@ -37,16 +32,18 @@ function isDownInConsul(host: string, { stored, settings }: QueueFacts): boolean
 }
 
 /** Whether a reported host reads its queue no more. One that has only lost its storage, or is blocked, still does. */
-export function hasLeftItsQueue(
-	host: string,
-	incident: Incident | undefined,
+function hasLeftItsQueue(host: string, facts: QueueFacts): boolean {
+	const beats = facts.heartbeats.get(host);
+	return isDownInConsul(host, facts) && !(beats && sendsHeartbeats(beats));
+}
+
+/** The same at its notification. Consul and Nova notice a power-off only after some seconds. */
+export function hasLeftItsQueueWhenReported(
+	{ host, incident }: HostFacts,
 	facts: QueueFacts,
 ): boolean {
 	const proof = incident && proofSourceOf(incident);
-	// Consul and Nova notice a power-off only after some seconds.
-	if (proof && proof !== 'block') return !keepsSendingHeartbeats(host, facts);
-	const beats = facts.heartbeats.get(host);
-	return isDownInConsul(host, facts) && !(beats && sendsHeartbeats(beats));
+	return (!!proof && proof !== 'block') || hasLeftItsQueue(host, facts);
 }
 
 /** The note may be about an earlier installation of that host. */
@@ -58,7 +55,7 @@ export function hostsWithDeadQueues(facts: QueueFacts): string[] {
 	const { stored, heartbeats } = facts;
 	const services = new Map(servicesOf(facts.services));
 	const reported = Object.entries(stored.incidents).flatMap(([host, { value }]) =>
-		value.state === 'notified' && hasLeftItsQueue(host, value, facts)
+		value.state === 'notified' && hasLeftItsQueue(host, facts)
 			? (services.get(host)?.host ?? value.name)
 			: [],
 	);
@@ -74,13 +71,17 @@ export function hostsWithDeadQueues(facts: QueueFacts): string[] {
 
 /**
  * Returns the hosts whose nova-compute runs, and so has a queue, but not among `visible`. For them, a
- * deletion would seem to work, because RabbitMQ answers the same for a queue that is elsewhere.
+ * deletion would seem to work, because RabbitMQ answers the same for a queue that is elsewhere. So a
+ * host of `unseenBefore`, in lower case, stays one when it dies.
  */
 export const hostsWithUnseenQueues = (
 	visible: ReadonlySet<string>,
+	unseenBefore: readonly string[],
 	{ stored, settings, services }: Omit<QueueFacts, 'heartbeats'>,
 ): string[] =>
 	servicesOf(services).flatMap(([host, { host: name, isUp }]) => {
 		const isLiving = isUp && stored.snapshots[settings.hub]?.value.up[host] !== undefined;
-		return isLiving && !stored.incidents[host] && !visible.has(name) ? name : [];
+		const hasQueue =
+			(isLiving && !stored.incidents[host]) || unseenBefore.includes(name.toLowerCase());
+		return hasQueue && !visible.has(name) ? name : [];
 	});

@@ -74,7 +74,9 @@ export function unreadQueueAfter(
 	if (unjudged.length === 0 && departures.every(({ vm }) => hasHadTime && logs.has(vm))) return {};
 	const earlier = Object.entries(last.departed ?? {}).filter(([id]) => unjudged.includes(id));
 	// The records are in the order of their age, the newest first.
-	const moves = departures.toReversed().flatMap(({ vm, to }) => (to ? [[vm, to] as const] : []));
+	const moves = departures
+		.toReversed()
+		.flatMap(({ vm, to, createdAt: at }) => (to && at ? [[vm, { to, at }] as const] : []));
 	return { has_unread_queue: true, departed: Object.fromEntries([...earlier, ...moves]) };
 }
 
@@ -90,13 +92,8 @@ export function replayedActionOf(record: Evacuation, log: ActionLog, list: VmLis
 	return names.find(startsGuest) ?? names.find((name) => stateChangingActions.includes(name));
 }
 
-/** Whether a VM that is gone was deleted by a request from before its last evacuation. */
-export function isDeletedByReplay(log: ActionLog): boolean {
-	const [deletion, move] = ['delete', 'evacuate'].map((name) =>
-		log.find((one) => one.name === name),
-	);
-	if (!deletion || !move) return false;
-	return (
-		log.indexOf(move) < log.indexOf(deletion) && (deletion.changedAt ?? 0) > (move.at ?? Infinity)
-	);
+/** Whether a VM that is gone was deleted by a request from before it left this host. A later request was for another host. */
+export function isDeletedByReplay(log: ActionLog, leftAt: EpochMs): boolean {
+	const { at = Infinity, changedAt = 0 } = log.find(({ name }) => name === 'delete') ?? {};
+	return at <= leftAt && changedAt > leftAt;
 }

@@ -167,7 +167,7 @@ export function strayGuestsAfter(
 	const [{ overlaps: entries = [] }, { evacuations, departures = [], onHost }] = [list, reading];
 	const records = [...evacuations, ...departures];
 	const deleted = vanishedVms(list, departures).filter((id) =>
-		isDeletedByReplay(reading.logs.get(id) ?? []),
+		isDeletedByReplay(reading.logs.get(id) ?? [], list.departed?.[id]?.at ?? 0),
 	);
 	const ids = new Set([...entries.map(({ id }) => id), ...records.map(({ vm }) => vm), ...deleted]);
 	return [...ids].flatMap((id) => {
@@ -176,7 +176,7 @@ export function strayGuestsAfter(
 		const vm = namedVmOf(last ?? listedVm ?? reading.elsewhere.get(id) ?? { id, name: id });
 		const hasNeverLeft = !!listedVm && !listedVm.on && onHost.some((one) => one.id === id);
 		const entry = entryAfter({ vm, last, hasNeverLeft, evacuations }, list);
-		const to = deleted.includes(id) && list.departed?.[id];
+		const to = deleted.includes(id) && list.departed?.[id]?.to;
 		if (to) return withReplayedDeletion(entry, vm, to);
 		return withReplayedAction(entry, vm, list, reading) ?? [];
 	});

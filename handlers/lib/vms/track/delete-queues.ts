@@ -29,6 +29,7 @@ const maxHostsInOneRun = 64;
 /** Lists the queues, and in `mode: act` deletes those that are left of dead hosts. */
 export async function keepQueuesDeleted(
 	facts: QueueFacts,
+	unseenBefore: readonly string[],
 	context: QueueContext & Pick<Context, 'clock'>,
 ): Promise<QueueTrouble> {
 	const listed = await context.rabbitmq.readQueueHosts();
@@ -38,7 +39,10 @@ export async function keepQueuesDeleted(
 	const inTurn = fromRandomStart(maxHostsInOneRun, due, context.clock.random);
 	return {
 		listError: listed.ok ? null : listed.error,
-		unseen: listed.ok && facts.services?.ok ? hostsWithUnseenQueues(listed.names, facts) : null,
+		unseen:
+			listed.ok && facts.services?.ok
+				? hostsWithUnseenQueues(listed.names, unseenBefore, facts)
+				: null,
 		undeleted: await deleteQueues(inTurn.slice(0, maxHostsInOneRun), context),
 	};
 }
