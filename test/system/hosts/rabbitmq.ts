@@ -22,6 +22,8 @@ export async function startRabbitmq(
 	const state = { queues: { '/': computes.map((name) => `compute.${name}`) }, users: {} };
 	await hosts.copy(host, fakeRabbitmq, '/srv/fake_rabbitmq.py');
 	await hosts.sh(host, 'cat >/srv/rabbitmq.json', { input: JSON.stringify(state) });
-	await hosts.sh(host, 'install /dev/stdin /usr/local/bin/docker', { input: docker });
-	await hosts.sh(host, `systemd-run -q --unit rabbitmq ${command} serve ${address} 15672`);
+	await hosts.sh(host, 'cat | install /dev/stdin /usr/local/bin/docker', { input: docker });
+	const unit = `[Service]\nExecStart=${command} serve ${address} 15672\n`;
+	const start = 'cat >/etc/systemd/system/rabbitmq.service && systemctl start rabbitmq';
+	await hosts.sh(host, start, { input: unit });
 }
