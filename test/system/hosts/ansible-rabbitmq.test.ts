@@ -9,6 +9,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { execa, execaSync } from 'execa';
+import { openRabbitmq } from '#core/io/rabbitmq/rabbitmq-client.ts';
 import { slow, slowIf } from '#test/support/suites/slow.ts';
 import { type AnsibleRelease, ansibleBinDir, installAnsibleReleases } from './ansible-releases.ts';
 import { checkCloud, readRendered } from './local-cloud.ts';
@@ -25,7 +26,10 @@ const usersOf = (broker: Broker) => JSON.parse(readFileSync(stateOf(broker), 'ut
 const resetBroker = (broker: Broker, users = {}) =>
 	writeFileSync(
 		stateOf(broker),
-		JSON.stringify({ queues: { '/': [], nova: [], nova_b: [], other: [] }, users }),
+		JSON.stringify({
+			queues: { '/': [], nova: [], nova_b: ['compute.h3'], other: ['compute.h9'] },
+			users,
+		}),
 	);
 
 const standIn = `python3 ${fakeRabbitmq} ${workDir}`;
@@ -45,7 +49,9 @@ after(() => api.kill());
 const port = Number(String(await once(api.stdout, 'data')));
 const url = `http://127.0.0.1:${port}`;
 
-const archive = execaSync('tar', ['-cz', '-C', writeTree({ 'rabbitmq.password': password }), '.'], {
+const keysDir = writeTree({ 'rabbitmq.password': password });
+const passwordFile = join(keysDir, 'rabbitmq.password');
+const archive = execaSync('tar', ['-cz', '-C', keysDir, '.'], {
 	encoding: 'base64',
 });
 const hostmonitor_keys = join(writeTree({ keys: archive.stdout }), 'keys');
@@ -113,8 +119,11 @@ for (const release of ['usual', 'oldest', 'newest'] as const) {
 				[tags, granted],
 				[['management'], { '/': permissions, nova_b: permissions }],
 			);
-			const headers = { Authorization: `Basic ${btoa(`hostmonitor:${password}`)}` };
-			assert.equal((await fetch(`${url}/api/vhosts`, { headers })).status, 200);
+			const access = { urls: [url], username: 'hostmonitor', passwordFile, tls: {} };
+			const client = openRabbitmq(access, AbortSignal.timeout(60_000));
+			assert.deepEqual(await client.readQueueHosts(), { ok: true, names: new Set(['h3']) });
+			assert.deepEqual(await client.deleteQueues(['h3']), new Map());
+			assert.match(readFileSync(`${stateOf('docker')}.deleted`, 'utf8'), /^compute\.h3$/m);
 			assert.ok(!(await createUser(twoCells, kolla, { release })).hasChanged);
 		},
 	);

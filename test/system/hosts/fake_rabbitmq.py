@@ -72,6 +72,7 @@ def rabbitmqctl(command: str, *arguments: str) -> None:
 class Api(http.server.BaseHTTPRequestHandler):
     def answer(self, status: int, names: list[str]) -> None:
         self.send_response(status)
+        self.send_header("Content-Type", "application/json")
         self.end_headers()
         if status == 200:
             self.wfile.write(json.dumps([{"name": name} for name in names]).encode())
