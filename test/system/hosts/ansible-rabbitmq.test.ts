@@ -243,6 +243,11 @@ for (const [title, vars, section] of [
 	['none', { hostmonitor_rabbitmq: 'none' }, undefined],
 	['the mode observe', { hostmonitor_mode: 'observe' }, undefined],
 	["the operator's own section", ownSection, { url }],
+	[
+		'--check before an upgrade',
+		{ ...ownSection, _hostmonitor_installed_version: { stdout: '0.10.0' } },
+		undefined,
+	],
 	['the package of 0.10.0', previousPackage, undefined],
 	['that package beside an own section', { ...previousPackage, ...ownSection }, undefined],
 ] as const) {

@@ -64,6 +64,14 @@
       ansible.builtin.set_fact:
         _hostmonitor_adds_derived: true
       run_once: true
+    - name: Read the installed release, which --check does not replace
+      ansible.builtin.command: hostmonitor --version
+      when: ansible_check_mode
+      delegate_to: "{{ _hostmonitor_first }}"
+      run_once: true
+      register: _hostmonitor_installed_version
+      changed_when: false
+      check_mode: false
     - name: Prepare the keys
       ansible.builtin.import_tasks: keys.yml
     - name: Set up the login in RabbitMQ
