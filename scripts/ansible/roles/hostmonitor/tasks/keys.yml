@@ -32,14 +32,14 @@
         {{ '--yes' if hostmonitor_rotate_force | bool else '' }} >step
       sed {{ _hostmonitor_without_manual_step | quote }} step >&2
       {% endif %}
+      {% if _hostmonitor_rabbitmq_plan.section is defined %}
+      {{ 'rm -f keys/rabbitmq.password' if hostmonitor_rotate == 'keys' and not ansible_check_mode else '' }}
+      [ -s keys/rabbitmq.password ] || printf %s $(od -An -v -N24 -tx1 /dev/urandom) >keys/rabbitmq.password
+      {% endif %}
       {% if hostmonitor_admin %}
       {{ '' if ansible_check_mode else _hostmonitor_protect }}
       {% else %}
       [ ! -e clouds.yaml ] || cmp -s clouds.yaml keys/clouds.yaml || cp clouds.yaml keys
-      {% endif %}
-      {% if _hostmonitor_rabbitmq_plan.section is defined %}
-      # It is not derived from the secret, which a rotation replaces.
-      [ -s keys/rabbitmq.password ] || printf %s $(od -An -v -N24 -tx1 /dev/urandom) >keys/rabbitmq.password
       {% endif %}
       [ -e /etc/hostmonitor/consul.token ] || touch /etc/hostmonitor/unfinished
       hostmonitor installer --role controller --keys keys --config hostmonitor.yaml any >/dev/null
