@@ -71,7 +71,7 @@ test(
 		lab.freezeCompute();
 		await lab.request('db', 'start');
 		await lab.crash();
-		await lab.until('the hold', () => pagesOf(lab).find(({ text }) => /pause/.test(text)));
+		await untilWarning(lab, 'held-by-paused', /^n2 /);
 		await lab.runCheck('masakari');
 		assert.equal(await countWaitingRequests(lab), 1);
 
