@@ -124,8 +124,10 @@ describe('with evacuate_vms: auto on three controllers', { concurrency: true }, 
 		await crashAsNovaChooses('s3', lab);
 		await lab.setRoom(['s2']);
 		await untilAllClear(lab);
-		const { text } = await lab.hostmonitor('return', 's3', '--power-on', '--dry-run');
-		assert.match(text, /only if you agree: .*rabbitmqctl delete_queue .*\.s3;/);
+		await lab.until('the warning', async () => {
+			const { text } = await lab.hostmonitor('return', 's3', '--power-on', '--dry-run');
+			return /only if you agree: .*rabbitmqctl delete_queue .*\.s3;/.test(text);
+		});
 
 		await lab.start('s3');
 		const [{ id } = assert.fail()] = await lab.readVms();
