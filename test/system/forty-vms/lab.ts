@@ -102,6 +102,7 @@ export interface LabEvent {
 	readonly at: number | string;
 	readonly code: string | null;
 	readonly text: string;
+	readonly evidence?: string;
 }
 
 /** The first two are Masakari's, and the others Nova's. */

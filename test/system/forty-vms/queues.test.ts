@@ -56,12 +56,14 @@ async function bootAndTakeQueue(lab: RealLab): Promise<void> {
 test('a host that has kept its queue starts second guests at its boot, and deletes a VM that has moved', async () => {
 	const lab = await openLab('n1', setup);
 	const readAllGuests = await evacuateDespiteRequests(lab);
+	await untilAllClear(lab);
 	await lab.start();
-	const { text } = await untilPage(lab, 'evacuated-twice');
-	assert.match(text, /may be running twice/);
-	await lab.until('the deletion', async () =>
-		(await lab.readVms()).every(({ name }) => name !== 'early-delete'),
-	);
+	assert.match((await untilPage(lab, 'evacuated-twice')).text, /An old request to n1 was replayed/);
+	await lab.until('an alert about the start and the delete', () => {
+		const named = `${pagesOf(lab).map(({ evidence }) => evidence)}`;
+		return /early-start \S+: start/.test(named) && /early-delete \S+: delete/.test(named);
+	});
+	assert.ok((await lab.readVms()).every(({ name }) => name !== 'early-delete'));
 	assert.deepEqual(readAllGuests(), {
 		...guestsAfterEvacuation,
 		'early-start': ['n1', 's1'],
