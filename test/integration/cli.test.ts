@@ -15,6 +15,7 @@ import { manyHostsRewriter } from '#test/support/clusters/many-hosts.ts';
 import { literalPattern } from '#test/support/findings.ts';
 import { hostNames } from '#test/support/memory/world.ts';
 import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
+import { startRabbitmq } from '#test/support/stand-in/rabbitmq.ts';
 import { openSharedCloud, type SharedCloud } from './shared-cloud.ts';
 
 describe('hostmonitor', () => {
@@ -101,15 +102,19 @@ describe('hostmonitor', () => {
 		assert.doesNotMatch(online, /warning(?!.*\[reaches-missing\])/);
 	});
 
-	test('validate --online is ready to act in mode observe, once no point is open', async () => {
+	test('validate --online is ready to act in mode observe, once no point is open', async (t) => {
 		const incomplete = await runCli(0, 'validate --online');
-		assert.match(incomplete, /\nchecklist\n(.*\n){11}not ready to act.* alarms, retries$/);
+		assert.match(incomplete, /\nchecklist\n(.*\n){12}not ready to act.* alarms, retries, queues$/);
+		const rabbitmq = await startRabbitmq({ username: 'hostmonitor', password: 'secret' });
+		t.after(() => rabbitmq.close());
+		writeFileSync(`${config}.password`, 'secret', { mode: 0o600 });
 		const complete = shared.writeConfig({
 			masakari: { endpoint: masakari.url, auth: 'none', wait: '3m', retrying_engines: 1 },
 			confirm: '30s',
 			mode: 'observe',
 			vm_disks: 'shared',
 			metrics_dir: 'metrics',
+			rabbitmq: { url: rabbitmq.origin, password_file: `${config}.password` },
 		});
 		await shared.run('checks/pipeline', [], complete);
 		await runCli(0, 'pause --reason setup');
