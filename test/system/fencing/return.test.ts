@@ -1,7 +1,7 @@
 /** `hostmonitor return --power-on` with real Consul, the real fence_ipmilan, and a BMC for each host. */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -13,6 +13,7 @@ import { observeCloud, waitTimeoutMs } from '#test/support/clusters/installed-cl
 import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { type Bmc, startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
+import { startRabbitmq } from '#test/support/stand-in/rabbitmq.ts';
 
 const rack = ['compute-1', 'compute-2', 'compute-3'] as const;
 const brokenHost = 'compute-3';
@@ -27,13 +28,20 @@ test('return --power-on brings a rack back, also after Ctrl-C and beside a host 
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-return-'));
 	const file = join(dir, 'fencing.yaml');
 	writeFencingFile(file, Object.fromEntries([...bmcs].map(([name, bmc]) => [name, bmc.options])));
+	const rabbitmq = await startRabbitmq({ username: 'hostmonitor', password: 'secret' });
+	const queues = new Set(Object.keys(vmsByHost).map((name) => `compute.${name}`));
+	rabbitmq.queues.set('/', queues);
+	const passwordFile = join(dir, 'rabbitmq.password');
+	writeFileSync(passwordFile, 'secret', { mode: 0o600 });
 	const settings = {
+		rabbitmq: { url: rabbitmq.origin, password_file: passwordFile },
 		storm: { at_once: 100, per_hour: 100 },
 		fencing: { mode: 'power-off', file, timeout: '30s' },
 	};
 	const testbed = await openHealthyTestbed({ vmsByHost, settings });
 	t.after(async () => {
 		await testbed.close();
+		await rabbitmq.close();
 		for (const bmc of bmcs.values()) await bmc.close();
 		rmSync(dir, { recursive: true });
 	});
@@ -70,6 +78,8 @@ test('return --power-on brings a rack back, also after Ctrl-C and beside a host 
 	}
 	const bootOnceOn = async (name: string) => {
 		await eventually(() => bmcs.get(name)?.power() === 'on', { timeoutMs: waitTimeoutMs });
+		assert.ok(!queues.has(`compute.${name}`));
+		queues.add(`compute.${name}`);
 		await testbed.powerOn(cloud.host(name));
 	};
 	const hostsInService = () =>
