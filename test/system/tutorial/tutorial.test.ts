@@ -147,7 +147,7 @@ step(
 		assert.match(output, /In mode act, 3 of 3 would be/);
 		assert.match(
 			checklistIn(output),
-			/ok disks .* bmcs 3 of 3 proven to be their host's.*To fix: retries\W*PLAY/,
+			/ok disks .* bmcs 3 of 3 proven to be their host's.*To fix: retries\W*(TASK|PLAY)/,
 		);
 		assert.match(
 			output,
