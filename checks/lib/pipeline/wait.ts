@@ -73,14 +73,14 @@ async function waitForChange(
  *
  * A change triggers a new cycle, but at a limited rate, because controllers with different
  * configurations overwrite each other in KV. While `isSteady` (no finding and no timer), no cycle
- * runs without a change.
+ * runs without a change. `session` holds the status keys, if this controller writes them.
  */
 export async function waitForNext(
 	text: string,
 	lifetimeMs: number,
 	context: OpenedContext,
 	world: World,
-	isSteady: boolean,
+	{ isSteady, session }: { readonly isSteady: boolean; readonly session?: string | undefined },
 ): Promise<NextAction> {
 	const { consulAgentOf, clock, config, settings } = context;
 	const remainingMs = lifetimeMs - process.uptime() * 1000;
@@ -105,6 +105,7 @@ export async function waitForNext(
 	if (isChanged || !isSteady) return 'rerun';
 	try {
 		await renewViewSession(context, world.stored);
+		if (session) await context.kv.renewSession(session);
 	} catch {
 		return 'rerun';
 	}

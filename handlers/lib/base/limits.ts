@@ -65,3 +65,6 @@ export const maxNameLength = 255;
  * KV.
  */
 export const maxTextLength = 4096;
+
+/** Consul accepts this many operations in one transaction. */
+export const maxTransactionOperations = 64;

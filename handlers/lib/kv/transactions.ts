@@ -1,8 +1,9 @@
 /**
  * The KV transactions: writes that change several keys atomically, or that require the lock. KV is
- * written only by this file, `store.ts` and the two locks.
+ * written only by this file, `store.ts`, `reports.ts` and the two locks.
  */
 
+import { maxTransactionOperations } from '../base/limits.ts';
 import type { Kv, KvOperation, TransactionResult } from '../io/consul/kv.ts';
 import type { AnnotationId, EarlyReturn } from '../model/annotations.ts';
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
@@ -121,9 +122,6 @@ export function addHeldOutage(
 	]);
 }
 
-/** Consul accepts this many operations in one transaction. */
-const maxOperations = 64;
-
 /** What is no longer needed: history records by their names, annotations, and maintenances by host. */
 interface Outdated {
 	readonly records: readonly string[];
@@ -146,5 +144,5 @@ export async function deleteIfUnchanged(kv: Kv, stored: Stored, outdated: Outdat
 			deletion(hostKey(stored, 'maintenance', host), maintenance[host]?.index),
 		),
 	];
-	if (operations.length > 0) await kv.transact(operations.slice(0, maxOperations));
+	if (operations.length > 0) await kv.transact(operations.slice(0, maxTransactionOperations));
 }

@@ -106,6 +106,9 @@ export const checkLimits = {
 		fenceEndSeconds: 22,
 		deadlineSeconds: 25,
 		lifetimeSeconds: 50,
+		/** After the cycle: how long requests begin for each folder of reports, and how long the check waits for both. */
+		reportRequestSeconds: 1,
+		reportSeconds: 3,
 		interval: `${timers.checkInterval}s`,
 		timeout: '90s',
 	},

@@ -14,12 +14,15 @@ import { Programs } from '#cli/simulator/programs.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { defaultLimits } from '#core/model/time-limits.ts';
 import type { Notification } from '#core/protocol/masakari.ts';
+import { decodeValue } from '#core/schema/kv/entry.ts';
+import { statusFolder } from '#core/schema/kv/report-keys.ts';
 import { codeBlock } from './markdown.ts';
 import { minimalConfig } from './settings.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4', 'compute-5'];
 const controllers = ['control-1', 'control-2', 'control-3'];
 const { settings } = minimalConfig({ fencing: { mode: 'none' }, vm_disks: 'local' });
+const projects = ['0c5e8a7b1d2f4e3a9b6c7d8e9f0a1b2c', '7d41f0c2a9e84b5d8c3e6f1a2b9d0e47'];
 /** Fixed, so that a page changes only if the code does. */
 const seed = 1;
 /** The second at which hosts fail, and the one at which the operator looks at the result. */
@@ -30,6 +33,7 @@ const commandSeconds = 5;
 /** Returns a cloud in which these hosts have lost all networks. */
 async function cloudAfterFailure(failed: readonly string[]) {
 	const cloud = new Cloud(seed, hosts, settings, controllers);
+	cloud.scheduler.publishesReports = true;
 	const notifications: Notification[] = [];
 	cloud.observerOf = () => ({
 		posted: (body) => {
@@ -42,14 +46,26 @@ async function cloudAfterFailure(failed: readonly string[]) {
 	return { cloud, notifications };
 }
 
-/** Returns a cloud in which a switch has restarted, and a host has later crashed and come back. */
+/** Returns a cloud in which one host has crashed and booted at once, and another has been evacuated. */
 async function cloudAfterOutages() {
-	const cloud = new Cloud(seed, hosts, settings, controllers);
-	cloud.skipsIdleCycles = true;
-	for (const host of hosts.slice(1, 3)) cloud.networks.cut(host, failureAt, 210, ['storage']);
-	cloud.networks.cut('compute-1', 600, 900);
+	const cloud = new Cloud(seed, hosts, { ...settings, startsVms: true }, controllers);
+	const { nova, scheduler } = cloud;
+	[cloud.skipsIdleCycles, scheduler.publishesReports, nova.resumesVms] = [true, true, false];
+	nova.addVm('compute-1');
+	const vms = [...nova.vmsOn('compute-1'), ...nova.vmsOn('compute-2')];
+	for (const [i, name] of ['db-1', 'web-1', 'web-2'].entries())
+		Object.assign(vms[i] ?? {}, { name, project: projects[Math.min(i, 1)] });
+	cloud.machine('compute-2').fail('hung', failureAt, failureAt + 25);
+	cloud.machine('compute-1').fail('off', 600, 900);
 	await cloud.time.runUntil(1000);
 	return cloud;
+}
+
+/** Returns the command line that reads a host's status key, and its output. */
+function statusKeyTranscript({ kv }: Cloud, host: string): string {
+	const entry = kv.read(statusFolder + host);
+	if (!entry) throw new Error(`${host} has no status key`);
+	return `$ consul kv get hostmonitor/${entry.Key}\n${decodeValue(entry)}`;
 }
 
 /** Runs `hostmonitor ARGV` on the first controller. Returns the command line and its output. */
@@ -113,11 +129,16 @@ async function renderExamples(): Promise<Record<string, string>> {
 	const { cloud: healthy } = await cloudAfterFailure([]);
 	const { cloud: withoutPower } = await cloudAfterFailure(pair);
 	const { notifications } = await cloudAfterFailure(['compute-1']);
+	const afterOutages = await cloudAfterOutages();
+	const statusKey = statusKeyTranscript(withoutPower, 'compute-1');
 	return {
 		...(await vmExamples()),
 		notification: codeBlock('json', JSON.stringify(notifications[0], null, 2)),
 		'explain-held': await consoleBlock(withoutPower, ['explain', 'compute-1']),
-		history: await consoleBlock(await cloudAfterOutages(), ['history']),
+		history: await consoleBlock(afterOutages, ['history']),
+		'history-vms': await consoleBlock(afterOutages, ['history', '--vms']),
+		hosts: await consoleBlock(withoutPower, ['hosts']),
+		'status-key': codeBlock('console', statusKey),
 		'status-healthy': await consoleBlock(healthy, ['status']),
 		maintenance: await consoleBlock(healthy, [
 			'maintenance',

@@ -44,3 +44,7 @@ export function compactDurationText(seconds: number): string {
 }
 
 export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2);
+
+/** For JSON with texts that tenants have chosen. JSON.stringify leaves DEL and the C1 controls as they are, which terminals obey. */
+export const printableJsonText = (value: unknown): string =>
+	jsonText(value).replace(/[\x7f-\x9f]/g, (char) => `\\u00${char.charCodeAt(0).toString(16)}`);

@@ -119,6 +119,7 @@ function rebuild(nova: VirtualNova, attempt: Attempt): void {
 			: { state: 'active', task: null, power: 'running' },
 	);
 	time.after(hostLagSeconds, () => {
+		nova.touchAction(vm, attempt.request);
 		if (!wasStopped && vm.task === null) vm.stopper = null;
 		nova.update(vm, { host: to, arrivedAt: nova.clockSeconds });
 		end(nova, attempt, 'done');

@@ -6,6 +6,7 @@
 import { ConsulError } from '#core/base/errors.ts';
 import type { Kv, KvOperation, SessionOptions, TransactionResult } from '#core/io/consul/kv.ts';
 import type { KvEntry } from '#core/schema/kv/entry.ts';
+import { isInReportFolder } from '#core/schema/kv/report-keys.ts';
 import type { Timeline } from './timeline.ts';
 
 /** The synchronous form of `Kv`: every call takes effect at once, and none blocks. */
@@ -86,6 +87,11 @@ export function createVirtualKv(
 		if (verb === 'check-session') {
 			return keys.get(key)?.Session === operation.session ? null : `${key} is not ours`;
 		}
+		if (verb === 'lock') {
+			const { session } = operation;
+			const isFree = sessions.has(session) && (keys.get(key)?.Session ?? session) === session;
+			return isFree ? null : `${key} cannot be locked`;
+		}
 		const isMissing = verb !== 'cas' && !keys.has(key);
 		// On a missing key delete-cas succeeds, but check-index fails.
 		if (isMissing) return verb === 'check-index' ? `${key} does not exist` : null;
@@ -93,10 +99,19 @@ export function createVirtualKv(
 	};
 	return {
 		readAll: () => {
-			cachedListing ??= { entries: [...keys.values()], index };
+			cachedListing ??= {
+				entries: [...keys.values()].filter(({ Key }) => !isInReportFolder(Key)),
+				index,
+			};
 			return cachedListing;
 		},
 		read: (key) => keys.get(key) ?? null,
+		readFolder: (folder) => [...keys.values()].filter(({ Key }) => Key.startsWith(folder)),
+		readIndexOf: (prefix) =>
+			Math.max(
+				0,
+				...[...folderIndexes].map(([folder, at]) => (folder.startsWith(prefix) ? at : 0)),
+			),
 		putCas: (key, value, expectedIndex) => {
 			if (!hasIndex(key, expectedIndex)) return false;
 			set(key, value, keys.get(key)?.Session);
@@ -144,8 +159,10 @@ export function createVirtualKv(
 					return { ok: false, error };
 				}
 				if (operation.verb === 'delete-cas') remove(operation.key);
-				if (operation.verb !== 'cas') continue;
-				set(operation.key, operation.value, keys.get(operation.key)?.Session);
+				if (!('value' in operation)) continue;
+				const holder =
+					'session' in operation ? operation.session : keys.get(operation.key)?.Session;
+				set(operation.key, operation.value, holder);
 				indexes[operation.key] = index;
 			}
 			return { ok: true, indexes };

@@ -18,6 +18,8 @@ export function interceptKv(
 	return {
 		readAll: wrap('readAll', kv.readAll),
 		read: wrap('read', kv.read),
+		readFolder: wrap('readFolder', kv.readFolder),
+		readIndexOf: wrap('readIndexOf', kv.readIndexOf),
 		putCas: wrap('putCas', kv.putCas),
 		deleteCas: wrap('deleteCas', kv.deleteCas),
 		acquire: wrap('acquire', kv.acquire),

@@ -30,14 +30,17 @@ const entries = networks.map((network, n) => {
 /** The last output that the agent has of the check. While it is the same, one process goes on. */
 let Output = '';
 
+const readOfAllKv = '/v1/txn?consistent';
+
 function answerTo(url: string): unknown {
-	if (url.startsWith('/v1/kv/')) return entries;
+	if (url === readOfAllKv) return { Results: entries.map((KV) => ({ KV })) };
+	if (url.startsWith('/v1/kv/')) return url.includes('?keys') ? [] : entries;
 	if (url === '/v1/agent/checks') return { 'hostmonitor-links': { Output } };
 	return { Config: { NodeName: 'c1', Version: '1.14.11' } };
 }
 
 const agent = createServer(({ method, url = '' }, response) => {
-	if (method !== 'GET') writes.push(url);
+	if (method !== 'GET' && url !== readOfAllKv) writes.push(url);
 	// Nothing changes, so a blocking query gets no answer.
 	if (url.includes('index=')) return;
 	response.setHeader('content-type', 'application/json').end(JSON.stringify(answerTo(url)));

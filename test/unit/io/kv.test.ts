@@ -21,18 +21,44 @@ async function runAgainst<T>(action: (kv: Kv) => Promise<T>, response: StubRespo
 	return { ...call, result };
 }
 
+/** Reads all of a KV that has these top-level names. Returns the transaction, and the result. */
+async function readAllOf(names: StubResponse, Results: unknown) {
+	const { consul, calls } = stubConsul(({ method }) =>
+		method === 'GET' ? names : { json: { Results } },
+	);
+	const result = await openKv(consul, 'hostmonitor').readAll();
+	return { ...(calls[1] ?? assert.fail('no transaction was sent')), result };
+}
+
+test('a read of all KV gets each key once, also a new or misspelled one, and none that only reports', async () => {
+	const listed = ['Paused', 'downtime/', 'status/', 'status-writer', 'sta', 'hosts/'];
+	const { body } = await readAllOf({ json: listed.map((name) => `hostmonitor/${name}`) }, null);
+	const reads: { KV: { Key: string } }[] = JSON.parse(String(body));
+	const timesRead = (key: string) =>
+		reads.filter(({ KV }) => `hostmonitor/${key}`.startsWith(KV.Key)).length;
+	const needed = [
+		'Paused',
+		'paused',
+		'hosts/n1',
+		'storm-notices/a/',
+		'dark-hosts/a/',
+		'devices/x/',
+	];
+	assert.deepEqual(needed.map(timesRead), [1, 1, 1, 1, 1, 1]);
+	assert.deepEqual(['status/n1', 'downtime/x'].map(timesRead), [0, 0]);
+});
 test('KV is read in consistent mode, both as a whole and by key (I1)', async () => {
 	const row = { Key: 'hostmonitor/hosts/n1', Value: 'e30=', ModifyIndex: 7, Flags: 0 };
 	const headers = { 'x-consul-index': '9' };
-	const all = await runAgainst((kv) => kv.readAll(), { json: [row], headers });
-	assert.equal(all.path, '/v1/kv/hostmonitor/?recurse&consistent');
+	const all = await readAllOf({ json: ['hostmonitor/hosts/'], headers }, [{ KV: row }]);
+	assert.equal(all.path, '/v1/txn?consistent');
 	assert.deepEqual(all.result, { entries: [{ ...row, Key: 'hosts/n1' }], index: 9 });
 	const single = await runAgainst((kv) => kv.read('hosts/n1'), { json: [row] });
 	assert.equal(single.path, '/v1/kv/hostmonitor/hosts/n1?consistent');
 	assert.equal(single.result?.Key, 'hosts/n1');
 });
 test('a 404 means that the keys or the session do not exist', async () => {
-	assert.deepEqual((await runAgainst((kv) => kv.readAll(), { status: 404 })).result, {
+	assert.deepEqual((await readAllOf({ status: 404 }, null)).result, {
 		entries: [],
 		index: 0,
 	});
@@ -108,5 +134,5 @@ test('a failing hub ends the wait with an error, not with a change', async () =>
 	const waiting = runAgainst((kv) => kv.waitForChange('networks/', 7, 60_000), { status: 500 });
 	await assert.rejects(waiting, ConsulError);
 	const { path } = await runAgainst((kv) => kv.waitForChange('networks/', 7, 60_000), { json: [] });
-	assert.equal(path, '/v1/kv/hostmonitor/networks/?keys&index=7&wait=60s');
+	assert.equal(path, '/v1/kv/hostmonitor/networks/?keys&separator=/&index=7&wait=60s');
 });

@@ -4,8 +4,16 @@
  */
 
 import { ConsulError, messageOf, WriteError } from '../../base/errors.ts';
-import { parseKv, parseSession, parseTxnResponse } from '../../schema/answers/consul-answers.ts';
+import { maxTransactionOperations } from '../../base/limits.ts';
+import {
+	parseKeyNames,
+	parseKv,
+	parseSession,
+	parseTxnEntries,
+	parseTxnResponse,
+} from '../../schema/answers/consul-answers.ts';
 import type { KvEntry } from '../../schema/kv/entry.ts';
+import { prefixesWithoutReports } from '../../schema/kv/report-keys.ts';
 import { parseDuration } from '../../schema/primitives.ts';
 import {
 	type Consul,
@@ -19,6 +27,12 @@ import {
 export type KvOperation =
 	| { readonly verb: 'cas'; readonly key: string; readonly value: string; readonly index: number }
 	| { readonly verb: 'delete-cas' | 'check-index'; readonly key: string; readonly index: number }
+	| {
+			readonly verb: 'lock';
+			readonly key: string;
+			readonly value: string;
+			readonly session: string;
+	  }
 	| { readonly verb: 'check-not-exists'; readonly key: string }
 	| { readonly verb: 'check-session'; readonly key: string; readonly session: string };
 
@@ -41,10 +55,14 @@ export interface SessionOptions {
  */
 export interface Kv {
 	/**
-	 * Reads all entries in consistent mode, with the index from which a blocking query can continue.
+	 * Reads all entries but those of the report folders (`report-keys.ts`), at one moment and in
+	 * consistent mode. A blocking query can continue from `index`.
 	 */
 	readAll(): Promise<{ readonly entries: readonly KvEntry[]; readonly index: number }>;
 	read(key: string): Promise<KvEntry | null>;
+	readFolder(folder: string): Promise<readonly KvEntry[]>;
+	/** Returns the index of the last write or deletion of any key that begins with `prefix`. */
+	readIndexOf(prefix: string): Promise<number>;
 	/** Check-and-set; index 0 only creates. Returns false if another writer changed the key first. */
 	putCas(key: string, value: string, index: number): Promise<boolean>;
 	deleteCas(key: string, index: number): Promise<boolean>;
@@ -112,11 +130,13 @@ export function openKv(consul: Consul, prefix: string): Kv {
 	const fullKey = (key: string) => `${prefix}/${key}`;
 	const kvPath = (key: string, query: string) =>
 		`/v1/kv/${fullKey(key).split('/').map(encodeURIComponent).join('/')}${query}`;
-	const entriesOf = (value: unknown): KvEntry[] =>
-		parseKv(value, '/v1/kv').map((entry) => ({
-			...entry,
-			Key: entry.Key.slice(prefix.length + 1),
-		}));
+	const withoutPrefix = (entry: KvEntry): KvEntry => ({
+		...entry,
+		Key: entry.Key.slice(prefix.length + 1),
+	});
+	const entriesOf = (value: unknown): KvEntry[] => parseKv(value, '/v1/kv').map(withoutPrefix);
+	// With the separator, the answer names each folder once, and not each key in it.
+	const namesPath = (start: string) => kvPath(start, '?keys&separator=/');
 	const call = async (request: ConsulCall) => {
 		const response = await consul.call({ acceptedStatuses: [404], ...request });
 		const found = response.status === 200;
@@ -140,13 +160,28 @@ export function openKv(consul: Consul, prefix: string): Kv {
 	};
 	const kv: Kv = {
 		readAll: async () => {
-			const { response, json } = await call({
-				method: 'GET',
-				path: kvPath('', '?recurse&consistent'),
+			// A transaction has no index. This earlier one can only make a blocking query return too soon.
+			const { response, json } = await call({ method: 'GET', path: namesPath('') });
+			const names = parseKeyNames(json(), '/v1/kv').map((name) => name.slice(prefix.length + 1));
+			const reads = prefixesWithoutReports(names)
+				.slice(0, maxTransactionOperations)
+				.map((start) => ({ KV: { Verb: 'get-tree', Key: fullKey(start) } }));
+			const answer = await consul.call({
+				method: 'PUT',
+				path: '/v1/txn?consistent',
+				body: JSON.stringify(reads),
 				maxBytes: maxStoreBytes,
 			});
-			return { entries: entriesOf(json()), index: consulIndexOf(response) };
+			const { Results } = parseTxnEntries(jsonOf(answer, '/v1/txn'), '/v1/txn');
+			const entries = (Results ?? []).map(({ KV }) => withoutPrefix(KV));
+			return { entries, index: consulIndexOf(response) };
 		},
+		readFolder: async (folder) => {
+			const path = kvPath(folder, '?recurse&consistent');
+			return entriesOf((await call({ method: 'GET', path, maxBytes: maxStoreBytes })).json());
+		},
+		readIndexOf: async (start) =>
+			consulIndexOf((await call({ method: 'GET', path: namesPath(start) })).response),
 		read: async (key) => {
 			const { json } = await call({ method: 'GET', path: kvPath(key, '?consistent') });
 			return entriesOf(json())[0] ?? null;
@@ -196,7 +231,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			return { ok: true, indexes: Object.fromEntries(writtenIndexes) };
 		},
 		waitForChange: (folder, index, waitMs, signal) =>
-			waitForResponse(consul, kvPath(folder, '?keys'), index, { waitMs, signal }),
+			waitForResponse(consul, namesPath(folder), index, { waitMs, signal }),
 	};
 	return {
 		...kv,

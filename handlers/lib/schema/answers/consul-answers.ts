@@ -20,6 +20,9 @@ const byCheckId = <T>(check: shape.Shape<T>) => ({ ...shape.recordOf(check), pro
 /** Keys with their values, from the API or a watch's stdin. */
 export const parseKv = listParser('kv', kvEntryShape);
 
+/** `/v1/kv/PREFIX?keys` */
+export const parseKeyNames = listParser('key-names', shape.nonEmpty);
+
 /** `/v1/agent/self`: the local agent's node name and version. */
 export const parseAgentSelf = parserOf(
 	'agent-self',
@@ -103,6 +106,12 @@ export const parseTxnResponse = parserOf(
 		Results: shape.optional(shape.orNull(shape.listOf(txnResult))),
 		Errors: shape.optional(shape.orNull(shape.listOf(shape.object({ What: shape.string })))),
 	}),
+);
+
+/** `/v1/txn`, for a transaction that only reads. `Results` must be there, so that no error looks like an empty KV. */
+export const parseTxnEntries = parserOf(
+	'txn-entries',
+	shape.object({ Results: shape.orNull(shape.listOf(shape.object({ KV: kvEntryShape }))) }),
 );
 
 export type ServiceCheck = shape.TypeOf<typeof serviceCheck>;

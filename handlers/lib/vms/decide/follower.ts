@@ -30,6 +30,16 @@ function handicapOf(name: string, { mode, networkErrors }: View, world: World): 
 	return Number(mode === 'observe' || Object.values(networkErrors).some(Boolean));
 }
 
+/** Whether this controller sees more of the cloud than another, which may have stopped. */
+export function isFitterThan(other: string, world: World): boolean {
+	const views = new Map(liveViews(world));
+	const handicap = (name: string) => {
+		const view = views.get(name);
+		return view ? handicapOf(name, view, world) : Infinity;
+	};
+	return handicap(world.self) < handicap(other);
+}
+
 /** Whether this controller follows the host. The hosts are spread over the fittest controllers. */
 export function isFollower(host: string, world: World): boolean {
 	const handicaps = new Map(

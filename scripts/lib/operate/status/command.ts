@@ -2,57 +2,22 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withServicesForAlerts } from '#checks/events/nova-services.ts';
-import {
-	unmonitoredFindings,
-	wrongNameFindings,
-} from '#checks/report/findings/protection/coverage.ts';
-import { inModeOfCloud } from '#checks/report/status/what-if.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/base/errors.ts';
 import { failedAtMs, isLastKnownFailed } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
 import { allowManyListeners } from '#core/io/clock.ts';
 import { timeText } from '#core/messages/text.ts';
 import { type Call, defineCommand, type Result } from '../../cli/command.ts';
-import {
-	checkWarningFindings,
-	criticalCheckFindings,
-	partialBmcFindings,
-} from '../../cli/controller-checks.ts';
-import { masakariFindings, type OperatorContext, observeAsCommand } from '../../cli/operator.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
 import type { Arguments, Options, Values } from '../../cli/options.ts';
 import { jsonText } from '../../cli/tables.ts';
 import { textFor } from '../../cli/terminal.ts';
 import { capacityLines } from '../capacity.ts';
+import { observeWithFindings } from '../status-observation.ts';
 import { composeJsonStatus, type StatusOutput, statusOutput } from '../status-output.ts';
 import { pageCloudOf, type StatusReading } from './page/cloud.ts';
 import { openLivePage, type PageReading, writePageFile } from './page/file.ts';
 import { statusPageOf } from './page/html.ts';
-
-/**
- * Observes the world, and collects the findings that the plan does not contain: about Masakari,
- * Nova's hosts and the controllers' checks.
- */
-async function observeWithFindings(operator: OperatorContext) {
-	const [{ world, nova, checks }, events = []] = await Promise.all([
-		observeAsCommand(operator),
-		operator.diagnostics?.findMissingEventsCheck(),
-	]);
-	const findings = [...masakariFindings(world, operator), ...events];
-	// If Masakari is unreadable, Nova most likely fails with the same error, so it is not repeated.
-	if (world.masakari.ok) {
-		findings.push(
-			...wrongNameFindings(world.stored),
-			...unmonitoredFindings(world, world.masakari, nova.services),
-			...nova.findings,
-		);
-	}
-	const ofChecks = [
-		...criticalCheckFindings(checks, findings),
-		...checkWarningFindings(checks, findings),
-		...partialBmcFindings(world),
-	];
-	return { world: inModeOfCloud(world), checks, findings: [...findings, ...ofChecks] };
-}
 
 async function readStatusJson(operator: OperatorContext): Promise<Result> {
 	const { world, findings, checks } = await observeWithFindings(operator);

@@ -2,12 +2,18 @@
 
 import { unservedVmsText } from '#checks/messages/lost-network.ts';
 import { unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
+import { countDownVms, downVmCountText } from '#checks/report/status/down-vm-counts.ts';
 import { InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
-import { countText, fixes, nameListText, timeText } from '#core/messages/text.ts';
-import { awaitsListing, downVmsOf, stoppedPausedVmsOf } from '#core/model/vm-list.ts';
+import { fixes, nameListText, timeText } from '#core/messages/text.ts';
+import {
+	awaitsListing,
+	downVmsOf,
+	type ListedVm,
+	stoppedPausedVmsOf,
+} from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/nova.ts';
 import { observe } from '#core/observe/observe.ts';
@@ -25,7 +31,7 @@ import { knownHosts, resolveHosts } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
 import type { Arguments, Options } from '../../cli/options.ts';
 import { type Output, spaced, table } from '../../cli/output.ts';
-import { compactDurationText, jsonText } from '../../cli/tables.ts';
+import { compactDurationText, printableJsonText } from '../../cli/tables.ts';
 import { otherVmLines, printable, type VmNamer, vmNamerFor, whyDownText } from './vm-texts.ts';
 
 const readingLimitSeconds = 120;
@@ -101,15 +107,12 @@ async function readHosts(stored: readonly HostVms[], world: World, operator: Ope
 }
 
 function headline(
-	vms: readonly { state: string }[],
+	vms: readonly Pick<ListedVm, 'state'>[],
 	isComplete: boolean,
 	hasAcknowledged: boolean,
 ): string {
-	const unknown = vms.filter(({ state }) => state === 'unknown').length;
-	const [down, lead] = [vms.length - unknown, isComplete ? '' : 'Listed: '];
-	if (down > 0)
-		return `${lead}${countText(down, 'VM is', 'VMs are')} down${unknown > 0 ? `, and ${unknown} more may be` : ''}.`;
-	if (unknown > 0) return `${lead}${countText(unknown, 'VM')} may be down.`;
+	const count = downVmCountText(countDownVms(vms));
+	if (count) return isComplete ? count : `Listed: ${count}`;
 	if (!isComplete) return 'Cannot tell whether VMs are down.';
 	return hasAcknowledged ? 'Only acknowledged VMs may be down.' : 'No VM is down.';
 }
@@ -168,8 +171,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			cause !== 'outage' && (!names || names.includes(source) || names.includes(destination)),
 	);
 	const output = values.json
-		? // JSON.stringify leaves DEL and the C1 controls as they are, which terminals obey.
-			jsonText({
+		? printableJsonText({
 				vms,
 				is_complete: isComplete,
 				gaps,
@@ -177,7 +179,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 				acknowledged_hosts: hostsWhere((one) => one.isAcknowledged),
 				paused_vms: hosts.flatMap(({ list }) => stoppedPausedVmsOf(list).map(namedVmOf)),
 				locked_vms: hosts.flatMap(({ list }) => list.locked ?? []),
-			}).replace(/[\x7f-\x9f]/g, (char) => `\\u00${char.charCodeAt(0).toString(16)}`)
+			})
 		: spaced([
 				[headline(vms, isComplete, acknowledged.length > 0), gaps, acknowledged],
 				vmTable(vms, vmNamerFor(hosts)),

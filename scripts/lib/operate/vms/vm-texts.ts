@@ -20,11 +20,15 @@ export const printable = (text: string, maxLength = 200): string => shorten(text
 type NamedVm = Pick<ListedVm, 'name' | 'id'>;
 export type VmNamer = (vm: NamedVm) => string;
 
-/** Returns how to print the VMs of these hosts. A name that is cut, or that two of them have, gets the id. */
-export function vmNamerFor(hosts: readonly HostVms[]): VmNamer {
+/** Returns how to print the VMs of these hosts. */
+export const vmNamerFor = (hosts: readonly HostVms[]): VmNamer =>
+	vmNamerAmong(hosts.flatMap(({ list }) => [...(list.vms ?? []), ...(list.paused ?? [])]));
+
+/** Returns how to print these VMs. A name that is cut, or that two of them have, gets the id. */
+export function vmNamerAmong(vms: readonly NamedVm[]): VmNamer {
 	const shortNameOf = ({ name }: NamedVm) => vmNameText(name, 40);
 	const idsByName = new Map<string, Set<string>>();
-	for (const vm of hosts.flatMap(({ list }) => [...(list.vms ?? []), ...(list.paused ?? [])]))
+	for (const vm of vms)
 		idsByName.set(shortNameOf(vm), (idsByName.get(shortNameOf(vm)) ?? new Set()).add(vm.id));
 	return (vm) => {
 		const name = shortNameOf(vm);

@@ -1,0 +1,72 @@
+/**
+ * The record of which VMs one outage of a host has stopped, and for how long. It is a lasting copy of
+ * the host's list of VMs, which is deleted soon after they run again. Only `history` and its like read it.
+ */
+
+import * as shape from '#core/base/shape.ts';
+
+export const downtimeLimits = {
+	/** A quarter, and the time to report on it. */
+	retentionMs: 100 * 86_400_000,
+	/** Of all records together. Consul's servers keep them in memory, and a command reads them all. */
+	maxBytes: 8_000_000,
+};
+
+/** `user`: anybody but the VM's creator. `host`: Nova has logged no request, so its host has resumed it. */
+export type Actor = shape.TypeOf<typeof actorShape>;
+const actorShape = shape.oneOf(
+	'masakari',
+	'start_vms',
+	'evacuate_vms',
+	'owner',
+	'user',
+	'host',
+	'unknown',
+);
+
+/** How a VM has ceased to count as down. */
+export type DowntimeEnd = shape.TypeOf<typeof endShape>;
+const endShape = shape.object({
+	state: shape.oneOf('running', 'deleted', 'stopped-by-owner'),
+	/** When the list first showed that state. Nova's action log then corrects the time. */
+	at: shape.epochMs,
+	/** Where it runs, if that is another host. */
+	on: shape.optional(shape.name),
+	/** Absent until the action log has been read. `user` is the id of who has sent the request. */
+	by: shape.optional(actorShape),
+	user: shape.optional(shape.text),
+});
+
+export type RecordedVm = shape.TypeOf<typeof recordedVmShape>;
+const recordedVmShape = shape.object({
+	id: shape.name,
+	name: shape.text,
+	project: shape.optional(shape.text),
+	/** Nova or a BMC has shown that it did not run. Otherwise its host may only have been cut off. */
+	has_stopped: shape.optional(shape.boolean),
+	/** When the cycles last asked Nova to start it. */
+	tried_at: shape.optional(shape.epochMs),
+	end: shape.optional(endShape),
+});
+
+/** KV `downtime/<time>-<host>/`. */
+export type DowntimeRecord = shape.TypeOf<typeof downtimeRecordShape>;
+export const downtimeRecordShape = shape.kvValue({
+	host: shape.name,
+	/** When Consul lost the host, and when the host was seen up again. */
+	at: shape.epochMs,
+	back_at: shape.optional(shape.epochMs),
+	/** When the list was found deleted, or replaced by that of the host's next outage. */
+	closed_at: shape.optional(shape.epochMs),
+	is_planned: shape.optional(shape.boolean),
+	/** The host may never have stopped. */
+	is_doubtful: shape.optional(shape.boolean),
+	/** Masakari was notified. */
+	is_reported: shape.optional(shape.boolean),
+	/** Nova has not listed the VMs of this outage, so `vms` may lack some. */
+	is_incomplete: shape.optional(shape.boolean),
+	vms: shape.listOf(recordedVmShape),
+});
+
+/** Records by their keys. */
+export type DowntimeRecords = ReadonlyMap<string, DowntimeRecord>;

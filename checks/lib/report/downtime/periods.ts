@@ -1,0 +1,72 @@
+/** Derives from the records of downtime the periods in which each VM was down. */
+
+import type { EpochMs } from '#core/base/time.ts';
+import type { DowntimeEnd, DowntimeRecord, RecordedVm } from '../../model/downtime.ts';
+
+export interface DownPeriod {
+	readonly vm: RecordedVm;
+	/** The host whose outage has begun the period, and when. */
+	readonly host: string;
+	readonly from: EpochMs;
+	/** Null while the VM is down. */
+	readonly until: EpochMs | null;
+	/** `unknown`: the VM was down when its list was deleted, after `acknowledge` or `forget`. */
+	readonly state: DowntimeEnd['state'] | 'down' | 'unknown';
+	/** Where it ran again. */
+	readonly on: string | null;
+	/** False if the host may only have been cut off, so that the VM ran all the time. */
+	readonly isCertain: boolean;
+	readonly isPlanned: boolean;
+}
+
+/** Returns the periods of one outage. A VM that shows no stop is left out if its host went on sending heartbeats. */
+export function periodsOf(record: DowntimeRecord): DownPeriod[] {
+	const { host, at, back_at, closed_at = null, is_doubtful, is_planned = false } = record;
+	return record.vms.flatMap((vm): DownPeriod[] => {
+		const { end, has_stopped = false } = vm;
+		if (is_doubtful && !has_stopped) return [];
+		// Nova confirms such a VM only minutes after its host's return.
+		const seenAt = end && !has_stopped ? Math.min(end.at, back_at ?? Infinity) : end?.at;
+		return [
+			{
+				vm,
+				host,
+				from: at,
+				until: seenAt ?? closed_at,
+				state: end?.state ?? (closed_at === null ? 'down' : 'unknown'),
+				on: end?.state === 'running' ? (end.on ?? host) : null,
+				isCertain: has_stopped || (!end && back_at === undefined),
+				isPlanned: is_planned,
+			},
+		];
+	});
+}
+
+/** Returns one period for two that overlap. It ends as the second does, unless only the first has a known end. */
+function joined(first: DownPeriod, second: DownPeriod): DownPeriod {
+	const isFirstLater = first.vm.end && (first.until ?? 0) > (second.until ?? Infinity);
+	return {
+		...(isFirstLater ? first : second),
+		host: first.host,
+		from: first.from,
+		isCertain: first.isCertain || second.isCertain,
+		isPlanned: first.isPlanned && second.isPlanned,
+	};
+}
+
+/**
+ * Returns all periods, the one that began last first. A VM is in two records if its host, or the host to
+ * which it was moved, has failed before it ran again. That is one period, so no minute counts twice.
+ */
+export function downPeriodsIn(records: Iterable<DowntimeRecord>): DownPeriod[] {
+	const oldestFirst = [...records].sort((a, b) => a.at - b.at).flatMap(periodsOf);
+	const periods: DownPeriod[] = [];
+	const lastIndexOfVm = new Map<string, number>();
+	for (const period of oldestFirst) {
+		const index = lastIndexOfVm.get(period.vm.id) ?? -1;
+		const last = periods[index];
+		if (last && period.from < (last.until ?? Infinity)) periods[index] = joined(last, period);
+		else lastIndexOfVm.set(period.vm.id, periods.push(period) - 1);
+	}
+	return periods.sort((a, b) => b.from - a.from || a.vm.name.localeCompare(b.vm.name));
+}

@@ -1,0 +1,113 @@
+/** Copies the lists of VMs into the records of downtime, and decides which records are deleted. */
+
+import type { EpochMs } from '#core/base/time.ts';
+import { timeText } from '#core/messages/text.ts';
+import { escapeForKey } from '#core/model/names.ts';
+import { recoverySince, vmLists } from '#core/model/stored-vm-lists.ts';
+import { awaitsListing, type ListedVm, movedVmsOf, type VmList } from '#core/model/vm-list.ts';
+import type { Stored } from '#core/model/world.ts';
+import { wasPoweredOff } from '../../messages/recovery-summary.ts';
+import {
+	type DowntimeEnd,
+	type DowntimeRecord,
+	type DowntimeRecords,
+	downtimeLimits,
+	type RecordedVm,
+} from '../../model/downtime.ts';
+
+/** The names sort by time: `20261122T120000Z-n1/`. The previous release warns of unknown keys that lack the slash. */
+const nameOfRecord = (host: string, at: EpochMs): string =>
+	`${timeText(at).replace(/[-:]/g, '')}-${escapeForKey(host)}/`;
+
+function endOf({ state, on }: ListedVm, last: DowntimeEnd | undefined, seenAt: EpochMs) {
+	// A VM that is down again was not really back: Nova's status was outdated, or Masakari has stopped it.
+	if (state !== 'running' && state !== 'deleted' && state !== 'stopped-by-owner') return undefined;
+	// A VM that runs stays on the list for a while. What its owner does then is no part of the outage.
+	if (last?.state === 'running' || last?.state === state) return last;
+	return { state, at: seenAt, ...(state === 'running' && on && { on }) };
+}
+
+function showsStop(vm: ListedVm, list: VmList): boolean {
+	if (vm.status === 'ERROR' || ['stopped', 'moving', 'starting'].includes(vm.state)) return true;
+	// Without a record of an evacuation, a VM on another host may have been migrated live.
+	if (vm.state === 'running') return vm.on !== undefined && list.moves !== undefined;
+	// Its owner has given it up while its host was down.
+	const isGivenUp = vm.state === 'deleted' || vm.state === 'stopped-by-owner';
+	return isGivenUp && list.back_at === undefined && !list.is_doubtful;
+}
+
+function recordOf(
+	host: string,
+	list: VmList,
+	last: DowntimeRecord | undefined,
+	{ stored, now }: { readonly stored: Stored; readonly now: EpochMs },
+): DowntimeRecord {
+	const incident = recoverySince(list.at, host, stored)?.record;
+	const isOwnIncident = incident && (incident.closed_at ?? Infinity) >= list.at;
+	// A list may be copied long after its VMs ran again, if no controller could write the records.
+	const { running = 0, stayed = 0, last_at = now } = (isOwnIncident && incident.vms) || {};
+	const movedBy = running - stayed >= movedVmsOf(list).length ? last_at : now;
+	const seenAt = ({ on, state }: ListedVm) =>
+		Math.min(now, list.running_at ?? now, on && state === 'running' ? movedBy : now);
+	const vms = new Map(last?.vms.map((vm) => [vm.id, vm]));
+	for (const listed of list.vms ?? []) {
+		const { id, name, tried_at } = listed;
+		const before = vms.get(id);
+		// A list can inherit a deleted VM, only to see whether Nova carries the deletion out.
+		if (!before && listed.state === 'deleted' && list.is_partial) continue;
+		const project = listed.project ?? before?.project;
+		const end = endOf(listed, before?.end, Math.max(list.at, seenAt(listed)));
+		const hasStopped =
+			before?.has_stopped ||
+			(!before?.end && showsStop(listed, list)) ||
+			(!end && isOwnIncident && wasPoweredOff(incident));
+		const vm: RecordedVm = {
+			id,
+			name,
+			...(project && { project }),
+			...(hasStopped && { has_stopped: true }),
+			...(tried_at && { tried_at }),
+			...(end && { end }),
+		};
+		vms.set(id, vm);
+	}
+	return {
+		version: 1,
+		host,
+		at: list.at,
+		...(list.back_at !== undefined && { back_at: list.back_at }),
+		...(list.is_planned && { is_planned: true }),
+		...(list.is_doubtful && { is_doubtful: true }),
+		...(isOwnIncident && incident.state === 'notified' && { is_reported: true }),
+		...(awaitsListing(list) && { is_incomplete: true }),
+		vms: [...vms.values()],
+	};
+}
+
+/** Returns the records with what the lists show now. A record whose list is gone is closed. */
+export function withCurrentLists(
+	records: DowntimeRecords,
+	world: { readonly stored: Stored; readonly now: EpochMs },
+): Map<string, DowntimeRecord> {
+	const updated = new Map(records);
+	for (const [name, record] of records)
+		if (record.closed_at === undefined) updated.set(name, { ...record, closed_at: world.now });
+	for (const [host, list] of vmLists(world.stored)) {
+		const name = nameOfRecord(host, list.at);
+		updated.set(name, recordOf(host, list, records.get(name), world));
+	}
+	return updated;
+}
+
+/** Returns the names of the closed records that exceed `downtimeLimits`. The oldest go first. */
+export function outdatedRecords(records: DowntimeRecords, now: EpochMs): Set<string> {
+	const newestFirst = [...records].sort(([, a], [, b]) => b.at - a.at);
+	let bytes = 0;
+	const outdated = newestFirst.filter(([, record]) => {
+		const { closed_at } = record;
+		bytes += JSON.stringify(record).length;
+		if (closed_at === undefined) return false;
+		return bytes > downtimeLimits.maxBytes || now - closed_at > downtimeLimits.retentionMs;
+	});
+	return new Set(outdated.map(([name]) => name));
+}

@@ -1,0 +1,36 @@
+/** Counts the VMs that are down, so that `vms`, `status`, its page and `status/HOST` give the same figures. */
+
+import { countText } from '#core/messages/text.ts';
+import type { ListedVm } from '#core/model/vm-list.ts';
+import type { HostFacts } from '#core/model/world.ts';
+
+export interface DownVmCount {
+	readonly down: number;
+	/** Their host is back, and Nova has yet to show whether they run. */
+	readonly unconfirmed: number;
+}
+
+export function countDownVms(vms: readonly Pick<ListedVm, 'state'>[]): DownVmCount {
+	const unconfirmed = vms.filter(({ state }) => state === 'unknown').length;
+	return { down: vms.length - unconfirmed, unconfirmed };
+}
+
+/** Returns the VMs by the host whose outage has stopped them. */
+export function downVmsByHost(
+	vms: readonly { readonly vm: ListedVm; readonly of: { readonly facts: HostFacts } }[],
+): ReadonlyMap<string, readonly ListedVm[]> {
+	const byHost = new Map<string, ListedVm[]>();
+	for (const { vm, of } of vms) {
+		const own = byHost.get(of.facts.host) ?? [];
+		own.push(vm);
+		byHost.set(of.facts.host, own);
+	}
+	return byHost;
+}
+
+/** Returns the count as a sentence, or null if it is 0. */
+export function downVmCountText({ down, unconfirmed }: DownVmCount): string | null {
+	if (down === 0) return unconfirmed > 0 ? `${countText(unconfirmed, 'VM')} may be down.` : null;
+	const others = unconfirmed > 0 ? `, and ${unconfirmed} more may be` : '';
+	return `${countText(down, 'VM is', 'VMs are')} down${others}.`;
+}

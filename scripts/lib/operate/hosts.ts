@@ -1,0 +1,167 @@
+/** `hostmonitor hosts`: one row for each compute host, with its health and its protection. */
+
+import type { Finding } from '#checks/model/finding.ts';
+import { linkFindings } from '#checks/report/findings/hosts/link-findings.ts';
+import { notifierFaults } from '#checks/report/findings/protection/masakari-findings.ts';
+import { decideProtection } from '#checks/report/status/protection.ts';
+import { InputError } from '#core/base/errors.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
+import { type Plan, plan as planOf } from '#core/decide/plan.ts';
+import { countText, escapeBidiControls, timeText } from '#core/messages/text.ts';
+import { inDisplayOrder } from '#core/model/names.ts';
+import type { HostFacts } from '#core/model/world.ts';
+import { type Call, defineCommand, type Result } from '../cli/command.ts';
+import { resolveHosts } from '../cli/host-arguments.ts';
+import type { Arguments, Options } from '../cli/options.ts';
+import { type Output, table, toned } from '../cli/output.ts';
+import { compareNaturally } from '../cli/racks.ts';
+import { jsonText } from '../cli/tables.ts';
+import { healthsOf, powerOf } from './affected.ts';
+import { observeWithFindings } from './status-observation.ts';
+import { hasLessAccessThanChecks } from './status-output.ts';
+
+/** One host in `hosts --json`. Other tools rely on its keys. */
+interface HostRow {
+	readonly host: string;
+	readonly networks: Readonly<Record<string, string>>;
+	/** Null if it is in no failover segment, or Masakari cannot be read. */
+	readonly segment: string | null;
+	readonly is_monitored: boolean;
+	readonly is_protected: boolean;
+	/** Why it is not protected. */
+	readonly reason: { readonly code: string; readonly text: string } | null;
+	readonly power: 'on' | 'off' | 'unknown';
+	/** `who` is `consul maint` for Consul's own maintenance mode. */
+	readonly maintenance: {
+		readonly who: string;
+		readonly why: string | null;
+		readonly until: string | null;
+	} | null;
+}
+
+function maintenanceOf({ maintenance }: HostFacts): HostRow['maintenance'] {
+	if (maintenance === null) return null;
+	if (maintenance.kind === 'consul-maint') return { who: 'consul maint', why: null, until: null };
+	const { who, why, until } = maintenance.said;
+	return { who, why, until: until === undefined ? null : timeText(until) };
+}
+
+/**
+ * Returns for each host why it is not protected, or null. Besides the monitored hosts, these are the
+ * hosts that only Masakari or Nova has, for which there is a finding.
+ */
+function reasonsByHost(plan: Plan, findings: readonly Finding[], kvPrefix: string) {
+	const monitored = decideProtection(plan, notifierFaults(findings), kvPrefix);
+	const reasons = new Map<string, Finding | null>(monitored);
+	for (const found of findings)
+		if (found.host !== null && 'name' in found.why && !reasons.has(found.host))
+			reasons.set(found.host, found);
+	return { monitored, reasons };
+}
+
+function hostTable(rows: readonly HostRow[], { world }: Plan): Output {
+	const networks = inDisplayOrder(world.settings.networks);
+	const noSegment = world.masakari?.ok ? '-' : '?';
+	const maintenanceText = ({ maintenance: set }: HostRow) =>
+		set ? escapeBidiControls(`${set.who}${set.until ? ` until ${set.until}` : ''}`) : '-';
+	return table(
+		[
+			['host', ...networks, 'segment', 'power', 'maintenance', 'protected'],
+			...rows.map((row) => [
+				row.host,
+				...Object.values(row.networks),
+				row.segment ?? noSegment,
+				row.power === 'unknown' ? '?' : row.power,
+				maintenanceText(row),
+				row.reason ? toned('warning', `no: ${row.reason.text} [${row.reason.code}]`) : 'yes',
+			]),
+		],
+		'',
+	);
+}
+
+function summaryOf(rows: readonly HostRow[], { world }: Plan): string {
+	const monitored = rows.filter(({ is_monitored }) => is_monitored);
+	const count = monitored.filter(({ is_protected }) => is_protected).length;
+	if (count === 0 && hasLessAccessThanChecks(world))
+		return 'Cannot tell which hosts are protected: this command has less access than the checks.';
+	const others = rows.length - monitored.length;
+	return [
+		`${count} of ${countText(monitored.length, 'host')} ${count === 1 || monitored.length === 1 ? 'is' : 'are'} protected.`,
+		others > 0 && `${countText(others, 'further host is', 'further hosts are')} not monitored.`,
+		count < rows.length && 'For the next step, run: hostmonitor explain HOST',
+	]
+		.filter(Boolean)
+		.join(' ');
+}
+
+const options = {
+	json: {
+		help: [
+			'print {hosts}, each with {host, networks, segment, is_monitored, is_protected, reason,',
+			'power, maintenance}',
+		],
+	},
+} as const satisfies Options;
+
+async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
+	const operator = await call.open(call, values);
+	const { kvPrefix } = operator.config;
+	const { world: observed, findings } = await observeWithFindings(operator);
+	const plan = planOf(observed);
+	const { world } = plan;
+	const { monitored, reasons } = reasonsByHost(plan, findings, kvPrefix);
+	const known = new Set(reasons.keys());
+	const names = operands.length > 0 ? resolveHosts(operands, known) : [...known];
+	const [networks, links] = [inDisplayOrder(world.settings.networks), linkFindings(plan)];
+	const rows = names.sort(compareNaturally).map((host): HostRow => {
+		const facts = plan.hosts.get(host) ?? evaluateHost(host, world);
+		const [healths, power, reason] = [
+			healthsOf(facts, links, plan),
+			powerOf(facts, plan),
+			reasons.get(host),
+		];
+		return {
+			host,
+			networks: Object.fromEntries(networks.map((name, i) => [name, healths[i] ?? 'unknown'])),
+			segment: (world.masakari?.ok && world.masakari.hosts.get(host)?.segment) || null,
+			is_monitored: monitored.has(host),
+			is_protected: !reason,
+			reason: reason ? { code: reason.code, text: reason.summary } : null,
+			power: power === '?' ? 'unknown' : power,
+			maintenance: maintenanceOf(facts),
+		};
+	});
+	const output = values.json
+		? jsonText({ hosts: rows })
+		: rows.length > 0
+			? [hostTable(rows, plan), '', summaryOf(rows, plan)]
+			: 'No host is monitored. To see why, run: hostmonitor status';
+	const unreadable = world.stored.unreadable.map(
+		({ key, error }) => `\n${kvPrefix}/${key}: ${error}`,
+	);
+	if (unreadable.length === 0) return { output };
+	const message = `these KV values cannot be parsed, and were left out:${unreadable.join('')}`;
+	return { output, error: new InputError(message) };
+}
+
+export const hosts = defineCommand({
+	summary: 'list each host with its state, segment and protection',
+	options,
+	operands: { usage: '[HOST...]', offers: 'hosts' },
+	printsData: ({ json }) => json,
+	help: [
+		[
+			'Lists each compute host with its state on each network, its failover segment, its',
+			'power, its maintenance, and whether it is protected. A host is protected if hostmonitor',
+			'would notify Masakari, should that host alone fail now. If it is not, the row says why,',
+			'with a [code] that you can look up in the runbook. HOST may be a pattern, such as',
+			"'rack1-*'.",
+		],
+		[
+			'The command asks no BMC. A host that is up on any network has power, and for the others',
+			'the last reading of the BMC is shown. The exit code is 0 even if hosts are unprotected.',
+		],
+	],
+	run,
+});
