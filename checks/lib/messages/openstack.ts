@@ -13,7 +13,7 @@ import {
 	timeText,
 } from '#core/messages/text.ts';
 import type { OpenStackFindingFacts } from '../model/cloud-facts.ts';
-import { shortageText } from './capacity.ts';
+import { forecastRemedyText, shortageText, unknownReasonText } from './capacity.ts';
 import {
 	clearOnMaintenanceText,
 	onlyIf,
@@ -234,12 +234,21 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 		outlook: "A second monitor bypasses hostmonitor's safety rules.",
 		next: "if hostmonitor has mode: act, stop Masakari's own host monitor.",
 	}),
-	'no-room': (facts) => ({
-		summary: `The other hosts may lack the capacity for the VMs of ${facts.name}`,
-		evidence: capitalize(shortageText({ ...facts, host: facts.name })),
-		outlook: 'No VM is down, but some would stay down after a failure.',
-		...run('free or add capacity. To see which VMs', fixes.explain(facts)),
-	}),
+	'no-room': (facts) =>
+		'doubt' in facts
+			? {
+					summary: 'Without a capacity forecast, a failed rack would wait for you',
+					evidence: capitalize(unknownReasonText(facts.doubt)),
+					outlook:
+						'storm.recover_after and fencing.block_after end no hold. Single hosts are still evacuated.',
+					next: forecastRemedyText(facts.doubt),
+				}
+			: {
+					summary: `The other hosts may lack the capacity for the VMs of ${facts.name}`,
+					evidence: capitalize(shortageText({ ...facts, host: facts.name })),
+					outlook: 'No VM is down, but some would stay down after a failure.',
+					...run('free or add capacity. To see which VMs', fixes.explain(facts)),
+				},
 	'nova-unlisted': () => ({
 		summary: "Nova's compute services cannot be listed",
 		outlook: 'Unmonitored hosts go unnoticed, and heartbeats cannot stop a needless evacuation.',

@@ -6,7 +6,7 @@
 import type { LoginMethod } from '#core/base/errors.ts';
 import type { Override } from '#core/model/kv.ts';
 import type { Refusal, TokenFault } from '#core/model/openstack.ts';
-import type { Shortage } from './capacity.ts';
+import type { Shortage, UnknownReason } from './capacity.ts';
 
 /**
  * The facts of a finding about one host. `name` is the host's name in Consul or Masakari, and no
@@ -56,7 +56,8 @@ export interface ControllerFindingFacts {
 	/** Only a check finds the cause of `code`. `error` and `step` are from its output. */
 	'check-warning': { controller: string; check: string; code: string; error: string; step: string };
 	'no-metrics': { error: string };
-	'disk-full': { controller?: string; directory: string };
+	/** With `problem`, the directory is `cache_dir`, which is not full, but cannot be written either. */
+	'disk-full': { controller?: string; directory: string; problem?: string };
 	/** The cycle has left out `count` hosts, because of this limit. */
 	'limit-reached': { limit: CycleLimit; count: number };
 	/** `supported` is the number of hosts that are supported, with names of this length. */
@@ -127,7 +128,8 @@ export interface OpenStackFindingFacts {
 	/** `of` and `at`: the host and the time of the last notification that was not ours. */
 	'other-monitor': { of: string; at: number };
 	/** The other hosts lack the capacity for this host's VMs. */
-	'no-room': AboutHost<Omit<Shortage, 'host'>>;
+	/** With `doubt`, there is no forecast, and the timed end of a storm's hold would wait for one. */
+	'no-room': AboutHost<Omit<Shortage, 'host'>> | { doubt: UnknownReason };
 	'nova-unlisted': { error: string };
 	'nova-unreadable': { error: string };
 	/** It has either Nova's `error`, or a `tokenFault` that was found without a request to Nova. */

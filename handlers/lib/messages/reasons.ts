@@ -87,7 +87,8 @@ export const reasons = {
 	mayReachItsDisks: 'it still runs, and nothing confirms that its VMs have stopped writing',
 	cephCannotWrite: (error: string) => `Ceph may be unable to write (${error})`,
 	vmsWouldNotFit: 'its VMs would not fit on the other hosts',
-	forecastTooOld: 'the capacity forecast is older than this outage',
+	forecastAwaited:
+		'no capacity forecast shows that its VMs fit elsewhere (hostmonitor status says why)',
 	portsReturning: 'other hosts have just come back',
 	failedDestinations: (names: readonly string[]) =>
 		`Nova would send VMs to failed hosts, until you disable them there: ${nameListText(names)}`,

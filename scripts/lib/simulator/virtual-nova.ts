@@ -81,8 +81,9 @@ export class VirtualNova {
 	isAway = false;
 	/** False for a credential whose access rules let it neither read the action log nor start a VM. */
 	allowsVmActions = true;
-	/** By host that is down, whether the capacity forecast has its VMs fit elsewhere. */
-	forecast: Readonly<Record<string, boolean>> | null = null;
+	/** By host that is down, whether the capacity forecast has its VMs fit elsewhere. Null without a forecast. */
+	forecast: Readonly<Record<string, boolean>> | null | 'all-fit' = 'all-fit';
+	readonly controllersWithoutForecast = new Set<string>();
 	readonly lostByControllers = new Set<string>();
 	/** RabbitMQ is away, so Nova gets no heartbeat and moves no VM. */
 	isBrokerAway = false;

@@ -23,11 +23,6 @@ const recovered: readonly (readonly [string, Story, 'power-off' | 'block'])[] = 
 	['without Ceph', { hasCeph: false }, 'power-off'],
 	['that has lost only storage', { lost: storage }, 'power-off'],
 	['whose BMCs are silent', { change: silenceBmcs }, 'block'],
-	[
-		'whose forecast is late',
-		{ change: ({ nova }) => Object.assign(nova, { forecast: {} }) },
-		'power-off',
-	],
 ];
 
 for (const [title, story, action] of recovered) {
@@ -47,6 +42,9 @@ for (const [title, story, action] of recovered) {
 			assert.equal([...copies.keys()].filter((host) => cloud.nova.canWrite(host)).length, 1, id);
 	});
 }
+
+const withForecast = (forecast: Cloud['nova']['forecast']) => (cloud: Cloud) =>
+	Object.assign(cloud.nova, { forecast });
 
 const held: readonly (readonly [string, Story, objection: string])[] = [
 	[
@@ -118,6 +116,13 @@ const held: readonly (readonly [string, Story, objection: string])[] = [
 		},
 		reasons.vmsWouldNotFit,
 	],
+	['there is no forecast', { change: withForecast(null) }, reasons.forecastAwaited],
+	['the forecast is older than its outage', { change: withForecast({}) }, reasons.forecastAwaited],
+	[
+		'the forecast counts on the room of one of its hosts',
+		{ change: withForecast({ n01: true, n02: true }) },
+		reasons.forecastAwaited,
+	],
 	[
 		'its VMs could be sent to a host without storage',
 		{
@@ -138,6 +143,31 @@ for (const [title, story, objection] of held) {
 		assert.equal(rounds, 0);
 	});
 }
+
+test('a rack whose forecast is late gets a page that says so, and is recovered once the forecast is there', async () => {
+	const readyAt = dueAt + 260;
+	const { pages, all, hostsOf } = await play({
+		change: (cloud) => {
+			withForecast(null)(cloud);
+			cloud.time.at(readyAt, () => withForecast('all-fit')(cloud));
+		},
+		until: readyAt + 300,
+	});
+	assert.ok(
+		pages.some((page) => page.includes(reasons.forecastAwaited)),
+		pages.join('\n'),
+	);
+	assert.ok(all('power-off').every(({ at }) => at > readyAt));
+	assert.deepEqual(hostsOf('report'), rack);
+});
+
+test('controllers without a forecast do not delay a rack for which a third has one', async () => {
+	const { all, hostsOf } = await play({
+		change: ({ nova }) => ['c1', 'c2'].map((name) => nova.controllersWithoutForecast.add(name)),
+	});
+	assert.deepEqual(hostsOf('report'), rack);
+	assert.ok(all('power-off').every(({ at }) => at < dueAt + 50));
+});
 
 const withdrawn: readonly (readonly [string, Story['afterCommit'] & {}])[] = [
 	[

@@ -30,7 +30,7 @@ export interface Move {
 }
 
 /** The placements made so far in one simulation. */
-interface Allocations {
+export interface Allocations {
 	/** The new host of each moved VM, by VM id. */
 	readonly hostOf: Map<string, string>;
 	readonly used: Map<Host, Amounts>;
@@ -74,7 +74,7 @@ function weigh(
 }
 
 /** What VMs of one flavor and zone need, and the hosts that could take one now, best first. */
-interface Demand {
+export interface Demand {
 	readonly needs: readonly (readonly [resource: string, amount: number])[];
 	readonly isInZone: (host: Host) => boolean;
 	readonly zone: string | null;
@@ -83,19 +83,20 @@ interface Demand {
 
 /** Simulates placements in one cloud. It never changes the cloud, so it can be reused. */
 export class Scheduler {
-	readonly #enabledHosts: readonly Host[];
+	/** The best is first. */
+	readonly enabledHosts: readonly Host[];
 	readonly #parallelEvacuations: number;
 	readonly #groupOf: ReadonlyMap<string, ServerGroup>;
 	readonly #hostOf: ReadonlyMap<string, string>;
 	readonly #zoneOf: (vm: PlacedVm) => string | null;
-	readonly #countedResources: ReadonlySet<string>;
+	readonly countedResources: ReadonlySet<string>;
 	readonly #demands = new Map<string | PlacedVm, Demand>();
 
 	/** `pinsZones`: whether a VM must stay in its current zone if Nova does not expose that. */
 	constructor({ hosts, vms, groups, settings }: Cloud, { pinsZones }: { pinsZones: boolean }) {
 		const enabledHosts = hosts.filter(isSchedulable);
 		const weights = weigh(enabledHosts, noAllocations(), []);
-		this.#enabledHosts = enabledHosts
+		this.enabledHosts = enabledHosts
 			.map((host, i) => ({ host, weight: weights[i] ?? 0 }))
 			.sort((a, b) => b.weight - a.weight)
 			.map(({ host }) => host);
@@ -114,7 +115,12 @@ export class Scheduler {
 			// A zone that no aggregate has, such as the default `nova`, does not restrict the VM.
 			return known.has(zone) ? zone : null;
 		};
-		this.#countedResources = countedResourcesOf(hosts);
+		this.countedResources = countedResourcesOf(hosts);
+	}
+
+	/** Whether a server group restricts the VM's hosts. */
+	isInServerGroup(vm: PlacedVm): boolean {
+		return this.#groupOf.has(vm.id);
 	}
 
 	/**
@@ -143,8 +149,8 @@ export class Scheduler {
 		}: { arrivals: number; largest: Amounts; losesBestHost: boolean },
 	): boolean {
 		if (reservedHosts) return false;
-		const { hosts, needs } = this.#demandOf(vm);
-		const isAllowed = this.#serverGroupFilter(vm, noAllocations());
+		const { hosts, needs } = this.demandOf(vm);
+		const isAllowed = this.serverGroupFilter(vm, noAllocations());
 		let [slots, maxSlotsOnOneHost] = [0, 0];
 		for (const host of hosts) {
 			if (failedHosts.has(host.name) || !isAllowed(host)) continue;
@@ -174,7 +180,7 @@ export class Scheduler {
 		for (const move of moves) {
 			const { vm } = move;
 			// Candidates are sorted by weight, so only those already used and the next few can win.
-			const hosts = this.#hostsFor(move, failedHosts, allocations, allocations.used.size + 8);
+			const hosts = this.hostsFor(move, failedHosts, allocations, allocations.used.size + 8);
 			const weights = weigh(hosts, allocations, arrivingAt);
 			const host = hosts[weights.indexOf(Math.max(...weights))];
 			if (host === undefined) {
@@ -188,7 +194,7 @@ export class Scheduler {
 		return allocations.hostOf;
 	}
 
-	#demandOf(vm: PlacedVm): Demand {
+	demandOf(vm: PlacedVm): Demand {
 		const known = this.#demands.get(vm);
 		if (known) return known;
 		const zone = this.#zoneOf(vm);
@@ -200,16 +206,16 @@ export class Scheduler {
 
 	#newDemand(vm: PlacedVm, zone: string | null): Demand {
 		const needs = Object.entries(vm.needs).filter(
-			([resource, amount]) => amount > 0 && this.#countedResources.has(resource),
+			([resource, amount]) => amount > 0 && this.countedResources.has(resource),
 		);
 		const isInZone = (host: Host) => zone === null || host.zone === zone;
-		const hosts = this.#enabledHosts
+		const hosts = this.enabledHosts
 			.filter((host) => isInZone(host) && hasTraits(vm, host))
 			.filter((host) => needs.every(([resource, amount]) => hasRoomFor(resource, amount, host)));
 		return { needs, zone, isInZone, hosts };
 	}
 
-	#serverGroupFilter(vm: PlacedVm, allocations: Allocations): (host: Host) => boolean {
+	serverGroupFilter(vm: PlacedVm, allocations: Allocations): (host: Host) => boolean {
 		const group = this.#groupOf.get(vm.id);
 		if (group === undefined) return () => true;
 		const counts = new Map<string | undefined, number>();
@@ -222,14 +228,14 @@ export class Scheduler {
 	}
 
 	/** Returns the first `limit` hosts that can take the VM. */
-	#hostsFor(
+	hostsFor(
 		{ vm, reservedHosts }: Move,
 		failedHosts: ReadonlySet<string>,
 		allocations: Allocations,
 		limit: number,
 	): Host[] {
-		const { hosts, needs, isInZone } = this.#demandOf(vm);
-		const isAllowed = this.#serverGroupFilter(vm, allocations);
+		const { hosts, needs, isInZone } = this.demandOf(vm);
+		const isAllowed = this.serverGroupFilter(vm, allocations);
 		const found: Host[] = [];
 		const usableReserved = reservedHosts?.filter((host) => isInZone(host) && hasTraits(vm, host));
 		for (const host of usableReserved ?? hosts) {
@@ -247,7 +253,7 @@ export class Scheduler {
 		failedHosts: ReadonlySet<string>,
 		allocations: Allocations,
 	): Refusal {
-		const { needs, zone, isInZone } = this.#demandOf(vm);
+		const { needs, zone, isInZone } = this.demandOf(vm);
 		type Rule = readonly [Refusal, (host: Host) => boolean];
 		const rules: Rule[] = [
 			[
@@ -260,7 +266,7 @@ export class Scheduler {
 				{ kind: 'trait', traits: vm.traits },
 				(host) => hasTraits(vm, host) || !('MEMORY_MB' in host.capacity),
 			],
-			[{ kind: 'group' }, this.#serverGroupFilter(vm, allocations)],
+			[{ kind: 'group' }, this.serverGroupFilter(vm, allocations)],
 			...needs.map(
 				([resource, amount]): Rule => [
 					{ kind: 'room', resource, amount },
@@ -268,7 +274,7 @@ export class Scheduler {
 				],
 			),
 		];
-		let remaining = reservedHosts ?? this.#enabledHosts;
+		let remaining = reservedHosts ?? this.enabledHosts;
 		for (const [refusal, passes] of rules) {
 			remaining = remaining.filter(passes);
 			if (remaining.length === 0) return refusal;

@@ -77,21 +77,34 @@ export async function readIdleObjection(facts: HostFacts, world: World, context:
 		: null;
 }
 
+type Forecast = Readonly<Record<string, boolean>>;
+
+/**
+ * Asks for a forecast that takes these hosts for failed, and returns it if it is ready. One that lacks
+ * any of them has counted that host's room as free, and so says nothing about the others either.
+ */
+function forecastFor(names: readonly string[], context: Context): Forecast | null {
+	if (names.length === 0) return null;
+	context.requestForecast?.(names);
+	const forecast = context.readForecast?.();
+	return forecast && names.every((name) => Object.hasOwn(forecast, name)) ? forecast : null;
+}
+
 /**
  * Returns for each host in `due` why Ceph, Nova's list of its VMs or the capacity forecast forbids
  * fencing it, or null if none does.
  */
-async function readObjections(due: readonly HostFacts[], world: World, context: Context) {
+async function readObjections(
+	due: readonly HostFacts[],
+	forecast: Forecast | null,
+	world: World,
+	context: Context,
+) {
 	if (due.length === 0) return {};
 	const cephObjection = await readCephObjection(context);
-	const fitsElsewhere = context.readForecast?.() ?? null;
 	const forecastObjection = (facts: HostFacts) => {
-		// Without a recent forecast, the VMs are assumed to fit. `fits` is undefined if there is a
-		// forecast, but it does not take this host for failed yet. That forbids fencing only if
-		// `storm.recover_after` is not set.
-		const fits = fitsElsewhere === null || fitsElsewhere[nameInNova(facts, world)];
-		if (fits !== undefined) return fits ? null : reasons.vmsWouldNotFit;
-		return world.settings.storm.recoverAfterMs === undefined ? reasons.forecastTooOld : null;
+		if (forecast === null) return reasons.forecastAwaited;
+		return forecast[nameInNova(facts, world)] ? null : reasons.vmsWouldNotFit;
 	};
 	const entries = await mapWithLimit(due, maxParallelRequests, async (facts) => {
 		const objection =
@@ -101,6 +114,21 @@ async function readObjections(due: readonly HostFacts[], world: World, context: 
 		return [facts.host, objection] as const;
 	});
 	return Object.fromEntries(entries);
+}
+
+/**
+ * Returns the age at which this controller renews the survey. `objections` are the stored ones of the
+ * hosts that are due, and undefined for a host without an entry.
+ */
+function renewalAgeMs(
+	objections: readonly (string | null | undefined)[],
+	{ hasForecast, mayChangeSoon }: { hasForecast: boolean; mayChangeSoon: boolean },
+): number {
+	if (hasForecast && objections.includes(reasons.forecastAwaited)) return 0;
+	// Each controller makes its own forecast. One that has none lets the others renew the survey first.
+	if (!hasForecast && objections.length > 0 && !objections.includes(undefined))
+		return timersMs.stormSurveyLifetime / 2;
+	return mayChangeSoon ? timersMs.cycleRetry : timersMs.stormSurveyLifetime / 3;
 }
 
 /** Renews the survey in KV, if a held host needs it and no controller has renewed it recently. */
@@ -114,8 +142,10 @@ export async function surveyStorm(current: Plan, context: Context): Promise<void
 	const secondsLeft = ({ host }: HostFacts): Seconds =>
 		(stormHoldEnds.byHost.get(host)?.dueAt ?? Infinity) - uptime;
 	const waiting = [...hosts.values()].filter((facts) => secondsLeft(facts) < Infinity);
-	if (waiting.length > 0)
-		context.requestForecast?.(waiting.map((facts) => nameInNova(facts, world)));
+	const forecast = forecastFor(
+		waiting.map((facts) => nameInNova(facts, world)),
+		context,
+	);
 
 	const lastSurvey = surveyOf(world);
 	const due = waiting.filter((facts) => secondsLeft(facts) <= timers.checkInterval);
@@ -126,7 +156,10 @@ export async function surveyStorm(current: Plan, context: Context): Promise<void
 	const mayChangeSoon = due.some(
 		(facts) => lastSurvey?.objections[facts.host] !== null && -secondsLeft(facts) < timers.voteSkew,
 	);
-	const intervalMs = mayChangeSoon ? timersMs.cycleRetry : timersMs.stormSurveyLifetime / 3;
+	const intervalMs = renewalAgeMs(
+		due.map(({ host }) => lastSurvey?.objections[host]),
+		{ hasForecast: forecast !== null, mayChangeSoon },
+	);
 	if (Math.abs(now - (lastSurvey?.at ?? 0)) < intervalMs) return;
 
 	const answering = [...hosts.values()].filter(
@@ -139,7 +172,7 @@ export async function surveyStorm(current: Plan, context: Context): Promise<void
 		...Object.entries(lastSurvey?.answered_at ?? {}).filter(([, at]) => now - at < holdMs),
 		...answering.map(({ host }) => [host, now]),
 	]);
-	const objections = await readObjections(due, world, context);
+	const objections = await readObjections(due, forecast, world, context);
 	const survey = { version: 1, at: now, objections, answered_at } as const;
 	await putAnnotation(context, stored, 'dark-hosts', surveyKeyOf(world), survey);
 }

@@ -54,10 +54,11 @@ async function readStatus(call: Call, values: StatusOptions): Promise<StatusRead
 		const { kvPrefix, vmDisks } = operator.config;
 		const currentPlan = await withServicesForAlerts(plan({ ...world, masakari }), operator);
 		const report = operator.diagnostics?.readCapacityReport() ?? null;
-		// During an incident, a missing forecast would look like its cause.
+		// During an incident, a missing forecast would look like its cause, unless a storm's hold waits for one.
 		const hasIncident =
 			!masakari.ok || [...currentPlan.view.hosts.values()].some(isLastKnownFailed);
-		const isShown = report?.outlook || values.all || !hasIncident;
+		const isShown =
+			report?.outlook || values.all || !hasIncident || currentPlan.stormHoldEnds.byHost.size > 0;
 		const failures = [...currentPlan.view.hosts.values()].map((state) => failedAtMs(state) ?? 0);
 		const capacity = capacityLines(
 			isShown ? report : null,

@@ -101,7 +101,7 @@ test('a storm gets one new forecast at once, which a cycle can read', async (t) 
 	requestForecast(config.cacheDir, ['n1', 'n9'], Date.now());
 	assert.equal(readReportUnlessDue(config, Date.now()), null);
 	await check();
-	assert.deepEqual(readForecastOfDownHosts(config.cacheDir, Date.now()), { n1: true });
+	assert.deepEqual(readForecastOfDownHosts(config.cacheDir, Date.now()), { n1: true, n9: true });
 	requestForecast(config.cacheDir, ['n1'], Date.now());
 	assert.notEqual(readReportUnlessDue(config, Date.now()), null);
 });
@@ -113,6 +113,13 @@ test('a reading without a forecast is repeated soon, and then less often', async
 		assert.notEqual(readReportUnlessDue(config, dueAt - 1), null);
 		assert.equal(readReportUnlessDue(config, dueAt), null);
 	}
+});
+
+test('while a storm waits for it, a failed reading is repeated within 30 s', async (t) => {
+	const { config, check } = await startCloud(t, { role: 'reader' });
+	for (let i = 0; i < 4; i++) await check();
+	requestForecast(config.cacheDir, ['n1'], Date.now());
+	assert.equal(readReportUnlessDue(config, ((await check()).read_at ?? 0) + 30_000), null);
 });
 
 test('a list that lacks a cell gives no forecast, and the next reading completes it', async (t) => {

@@ -5,6 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cloud } from '#checks/capacity/forecast/cloud.ts';
+import { admitHosts } from '#checks/capacity/forecast/down-hosts.ts';
+import { createContext } from '#checks/capacity/forecast/evacuations.ts';
 import {
 	forecastAfterDraining,
 	forecastCloud,
@@ -273,6 +275,89 @@ test('hosts of a storm count as down, although Nova has them up', () => {
 	const { down_hosts_fit } = forecastCloud(fourHosts(4, 3), ['n1', 'n2']);
 	assert.deepEqual(down_hosts_fit, { n1: true, n2: false });
 });
+
+const downHosts: readonly (readonly [string, Cloud, fitting: string])[] = [
+	[
+		'a small host fits behind one that does not',
+		cloudOf(
+			[host('n2', 0), host('n3', 0), host('up', 8)],
+			[vm('a', 5), vm('b', 5, { host: 'n2' }), vm('c', 3, { host: 'n3' })],
+		),
+		'n1 n3',
+	],
+	[
+		'a host without VMs always fits',
+		cloudOf([host('n2', 0), host('n3', 0)], [vm('a', 5)]),
+		'n2 n3',
+	],
+	[
+		'small VMs may take the room that a large one needs',
+		cloudOf(
+			[host('n2', 0), host('n3', 0), host('up1', 8), host('up2', 4)],
+			[vm('a', 8), vm('b', 1, { host: 'n2' })],
+		),
+		'n1 n3',
+	],
+	[
+		'members of an anti-affinity group need a host each',
+		cloudOf(
+			[host('n2', 0), host('n3', 0), host('up1', 32), host('up2', 2)],
+			['n1', 'n2', 'n3'].map((name) => vm(name, 1, { host: name })),
+			withServerGroup('anti-affinity', ['n1', 'n2', 'n3']),
+		),
+		'n1 n2',
+	],
+	[
+		'a reserved host serves only one of them',
+		cloudOf(
+			[host('n2', 0), host('n3', 0), ...withSpare.slice(1)],
+			[vm('a', 1), vm('b', 1, { host: 'n2' })],
+			withSegment('reserved_host', 'n2', 'n3', 'spare'),
+		),
+		'n1 n3',
+	],
+];
+
+for (const [rule, cloud, fitting] of downHosts) {
+	test(`of three hosts that are down, ${rule}`, () => {
+		const fits = forecastCloud(cloud, ['n1', 'n2', 'n3']).down_hosts_fit ?? {};
+		assert.equal(
+			Object.keys(fits)
+				.filter((name) => fits[name])
+				.join(' '),
+			fitting,
+		);
+	});
+}
+
+test('a host that is requested with another domain gets the answer of the host in Nova', () => {
+	const { down_hosts_fit } = forecastCloud(cloudOf(nearlyFullHosts, [a, b]), ['n1.example.org']);
+	assert.deepEqual(down_hosts_fit, { n1: false, 'n1.example.org': false });
+});
+
+/** Admits a third of the hosts, each of which has 20 VMs with 124 GB. */
+function admitThirdOf(hostCount: number, freeGb: number) {
+	const names = Array.from({ length: hostCount }, (_, i) => `n${i}`);
+	const vms = names.flatMap((name) =>
+		Array.from({ length: 20 }, (_, i) => vm(`${name}-${i}`, 2 ** (i % 5), { host: name })),
+	);
+	const hosts = names.map((name, i) => host(name, freeGb, { isUp: 3 * i >= hostCount }));
+	const { admitted, steps } = admitHosts(
+		names.slice(0, hostCount / 3),
+		createContext(cloudOf(hosts, vms)),
+	);
+	return { share: admitted.length / (hostCount / 3), stepsPerVm: steps / vms.length };
+}
+
+for (const hostCount of [900, 3000]) {
+	test(`with a third of ${hostCount} hosts down, the work for each VM is bounded, whether or not all fit`, () => {
+		const [roomy, tight] = [admitThirdOf(hostCount, 90), admitThirdOf(hostCount, 40)];
+		assert.equal(roomy.share, 1);
+		// By their memory alone, 65 % would fit.
+		assert.ok(tight.share > 0.4 && tight.share < 0.65, `${tight.share}`);
+		assert.ok(roomy.stepsPerVm < 12 && tight.stepsPerVm < 36, JSON.stringify([roomy, tight]));
+	});
+}
 
 test('two failed hosts do not share a reserved host', () => {
 	const vms = [vm('a', 1), vm('b', 1, { host: 'n2' })];

@@ -37,7 +37,13 @@ export const limitFindings = (plan: Plan): Finding<'limit-reached'>[] =>
 export const fullDiskFindings = ({ stored }: World): Finding<'disk-full'>[] =>
 	Object.entries(stored.annotations['full-disk']).flatMap(([controller, { value }]) =>
 		stored.views[controller]
-			? [finding('disk-full', levels.warning, { controller, directory: value.directory })]
+			? [
+					finding('disk-full', levels.warning, {
+						controller,
+						directory: value.directory,
+						...(value.problem && { problem: value.problem }),
+					}),
+				]
 			: [],
 	);
 

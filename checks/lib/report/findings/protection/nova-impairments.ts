@@ -8,7 +8,7 @@ import type { World } from '#core/model/world.ts';
 import type { CapacityReport } from '../../../model/capacity.ts';
 import { type Code, type Finding, levels } from '../../../model/finding.ts';
 import { finding } from '../findings.ts';
-import { shortageFindings } from './capacity-findings.ts';
+import { capacityFindings } from './capacity-findings.ts';
 import { unmonitoredFindings } from './coverage.ts';
 
 export const tokenFaultFinding = (tokenFault: TokenFault, cinderType?: string) =>
@@ -34,11 +34,12 @@ export function decideNovaImpairments(
 			found: [finding('nova-unreadable', levels.warning, { error: services.error })],
 			undecided: ['host-unmonitored', 'no-room'],
 		};
+	const ofCapacity = capacity ? capacityFindings(capacity, world.settings) : [];
 	return {
 		found: [
 			...unmonitoredFindings(world, masakari, (services?.ok && services.all) || []),
-			...(capacity ? shortageFindings(capacity) : []),
+			...ofCapacity,
 		],
-		undecided: capacity && !capacity.outlook ? ['no-room'] : [],
+		undecided: capacity && !capacity.outlook && ofCapacity.length === 0 ? ['no-room'] : [],
 	};
 }

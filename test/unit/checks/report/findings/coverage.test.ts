@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { reportWithoutForecast } from '#checks/report/findings/protection/capacity-findings.ts';
 import {
 	otherMonitorFindings,
 	unmonitoredFindings,
@@ -73,4 +74,17 @@ test('an unmonitored host is passed on for an event, and has no all-clear while 
 	);
 	const away = decideNovaImpairments(world, { ok: false, error: '503', reason: 'away' }, null);
 	assert.deepEqual(away.undecided, ['host-unmonitored', 'no-room']);
+});
+
+test('a missing forecast is passed on for an event only if the end of a hold would wait for it', () => {
+	const world = { ...worldOf(), masakari: masakariOf([]) };
+	const codesWith = (settings: typeof world.settings) =>
+		decideNovaImpairments(
+			{ ...world, settings },
+			null,
+			reportWithoutForecast({ kind: 'not-read', about: [] }, null),
+		).found.map(({ code }) => code);
+	const storm = { ...world.settings.storm, recoverAfterMs: 300_000 };
+	assert.deepEqual(codesWith(world.settings), []);
+	assert.deepEqual(codesWith({ ...world.settings, storm }), ['no-room']);
 });
