@@ -26,6 +26,9 @@ import { withSystemOfHost } from './redfish.ts';
 import { readStatus, switchPower } from './run-fence-agent.ts';
 import type { FenceLimits } from './run-in-group.ts';
 
+/** The parsed fencing file, in `cache_dir`. */
+export const fenceAgentsCacheFile = 'fence-agents';
+
 const lookupTimeoutMs = 1000;
 
 /** Returns the IP address of a name, preferably IPv4. Returns the name if it has none in time. */
@@ -104,7 +107,10 @@ export function openFence(
 	const outletsOf = (host: string) => {
 		if (file === undefined) return 'fencing is not configured';
 		try {
-			agents ??= loadFencing(file, options.cacheDir && join(options.cacheDir, 'fence-agents'));
+			agents ??= loadFencing(
+				file,
+				options.cacheDir && join(options.cacheDir, fenceAgentsCacheFile),
+			);
 		} catch (error) {
 			return messageOf(error);
 		}
