@@ -134,8 +134,9 @@ export const checkLimits = {
 		/** The event program is not started later, so that the deadline never interrupts it. */
 		programStartSeconds: 40,
 		deadlineSeconds: 80,
+		lifetimeSeconds: 150,
 		interval: '10s',
-		timeout: '90s',
+		timeout: '4m',
 	},
 	room: {
 		...defaultLimits,
