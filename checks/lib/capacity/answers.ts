@@ -163,6 +163,10 @@ const inventoryShape = shape.object({
 	 * hypervisor.
 	 */
 	providers: shape.listOf(shape.string),
+	/** What the check has found out in its last reading, so that a command need not ask. See `Client`. */
+	microversions: shape.optional(shape.recordOf(shape.boolean)),
+	/** By host, the memory in MB that Placement had allocated beyond its VMs, after the search for those. */
+	unlistedMb: shape.optional(shape.recordOf(shape.number)),
 });
 
 export const parseInventory = parserOf('room-inventory', inventoryShape);

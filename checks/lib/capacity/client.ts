@@ -6,6 +6,7 @@
 import { messageOf } from '#core/base/errors.ts';
 import { requestWithRetries } from '#core/io/http/retry.ts';
 import { describeResponse, type RequestOptions } from '#core/io/openstack/api-request.ts';
+import type { HostLists } from '#core/io/openstack/host-list-file.ts';
 import type { KeystoneSession } from '#core/io/openstack/keystone-client.ts';
 import { readAllPages } from '#core/io/openstack/masakari-requests.ts';
 import { dedicatedRole } from '#core/model/openstack.ts';
@@ -49,7 +50,11 @@ export const unknownReasonOf = (error: unknown): UnknownReason =>
 		? error.reason
 		: { kind: 'unreadable', about: [messageOf(error)] };
 
-export type Client = KeystoneSession & { readonly requestOptions: RequestOptions };
+export type Client = KeystoneSession & {
+	readonly requestOptions: RequestOptions;
+	/** By service and microversion, such as `compute 2.96`, whether it is supported. Each answer adds to it. */
+	readonly microversions: Record<string, boolean>;
+};
 type Query = Readonly<Record<string, string>>;
 const serviceNames = { compute: 'Nova', placement: 'Placement', 'instance-ha': 'Masakari' };
 
@@ -69,7 +74,10 @@ const calls = {
  * Returns a 200 response, or a 406 if the service does not support the microversion. Throws on
  * anything else.
  */
-async function send({ urls, token, tls, requestOptions }: Client, [service, path, version]: Call) {
+async function send(
+	{ urls, token, tls, requestOptions, microversions }: Client,
+	[service, path, version]: Call,
+) {
 	if (urls[service] === null) throw new CapacityUnknownError('unlisted', [serviceNames[service]]);
 	const headers = {
 		Accept: 'application/json',
@@ -90,7 +98,10 @@ async function send({ urls, token, tls, requestOptions }: Client, [service, path
 		throw new CapacityUnknownError('unreadable', [serviceNames[service], messageOf(error)]);
 	});
 	const { status } = response;
-	if (status === 200 || status === 406) return response;
+	if (status === 200 || status === 406) {
+		microversions[`${service} ${version}`] = status === 200;
+		return response;
+	}
 	const kind = status === 401 || status === 403 ? 'refused' : 'unreadable';
 	throw new CapacityUnknownError(kind, [
 		serviceNames[service],
@@ -101,6 +112,8 @@ async function send({ urls, token, tls, requestOptions }: Client, [service, path
 
 async function get<T>(client: Client, call: Call, query: Query, parse: Parse<T>): Promise<T> {
 	const [service, path, version = '', ...olderVersions] = call;
+	if (olderVersions.length > 0 && client.microversions[`${service} ${version}`] === false)
+		return get(client, [service, path, ...olderVersions], query, parse);
 	const response = await send(client, [service, `${path}?${new URLSearchParams(query)}`, version]);
 	if (response.status === 200) return parse(response.json(), `GET ${path}`);
 	if (olderVersions.length > 0) return get(client, [service, path, ...olderVersions], query, parse);
@@ -229,21 +242,27 @@ export async function readHostStates(client: Client) {
 	};
 }
 
+/** The hosts of a segment are not listed again if `recentLists` has them. */
 export async function readMasakari(
 	client: Client,
+	recentLists: HostLists | null,
 ): Promise<Pick<Cloud, 'segments' | 'movesMarkedLast'>> {
 	const getList = (path: string) => send(client, ['instance-ha', path, '1.0']);
 	const segments: Segment[] = [];
 	const { items } = await readAllPages(getList, '/segments', {}, parseSegments);
 	for (const { uuid, recoveryMethod = 'auto' } of items.filter(({ enabled }) => enabled)) {
-		const listed = await readAllPages(getList, `/segments/${uuid}/hosts`, {}, parseHosts);
-		const hosts = listed.items
+		const listed =
+			recentLists?.get(uuid) ??
+			(await readAllPages(getList, `/segments/${uuid}/hosts`, {}, parseHosts)).items;
+		const hosts = listed
 			.filter(({ on_maintenance }) => !on_maintenance)
 			.map(({ name, reserved = false }) => ({ name, reserved }));
 		segments.push({ method: recoveryMethod, hosts });
 	}
 	// Microversion 1.3 came with the Masakari release that began to evacuate marked VMs last instead
 	// of first.
-	const { status } = await send(client, ['instance-ha', '/segments?limit=1', '1.3']);
-	return { segments, movesMarkedLast: status !== 406 };
+	const movesMarkedLast =
+		client.microversions['instance-ha 1.3'] ??
+		(await send(client, ['instance-ha', '/segments?limit=1', '1.3'])).status !== 406;
+	return { segments, movesMarkedLast };
 }

@@ -124,11 +124,8 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 			fixes.deleteKey({ key }),
 		),
 	}),
-	'out-of-service': ({ name, by_process_monitor }) => ({
+	'out-of-service': ({ name }) => ({
 		summary: `${name} is up, but Masakari still has it on maintenance`,
-		...(by_process_monitor && {
-			evidence: "Masakari's process monitor has reported a stopped process there",
-		}),
 		outlook: 'It would not be evacuated if it failed now, even if Nova has it enabled.',
 		...run('if it is fit to run VMs again', fixes.return({ name })),
 	}),

@@ -105,7 +105,7 @@ export interface OpenStackFindingFacts {
 	'clock-unknown': NoFacts;
 	/** Masakari lacks the recorded notification, or (`foreign`) has it for another host. */
 	'notification-unknown': AboutHost<{ uuid: string | null; key: string; foreign: boolean }>;
-	'out-of-service': AboutHost<{ by_process_monitor?: true }>;
+	'out-of-service': AboutHost;
 	/** Nova has the host forced down, and it has no open incident. */
 	'forced-down': AboutHost;
 	/** `names` are the hosts whose queues were not listed while they lived. With `error`, no list could be read. */

@@ -119,7 +119,6 @@ export interface Causes {
 		segment: string;
 		alive: boolean;
 		by_recovery?: true;
-		by_process_monitor?: true;
 	};
 	/** Masakari would refuse the notification as a duplicate before `until`. */
 	'too-soon': { until: EpochMs };

@@ -27,6 +27,7 @@ import {
 	requestForecast,
 } from '../io/forecast-file.ts';
 import { startKdumpListener } from '../io/kdump.ts';
+import type { Authorize } from '../io/openstack/api-request.ts';
 import { openConfiguredAuthorize } from '../io/openstack/authorize.ts';
 import { openHostListFile } from '../io/openstack/host-list-file.ts';
 import { openMasakari } from '../io/openstack/masakari-client.ts';
@@ -54,6 +55,8 @@ export const novaLimits = {
 export interface OpenedContext extends Context {
 	readonly config: Config;
 	readonly consulAgentOf: (network: string) => Consul;
+	/** Undefined without Keystone. Further clients share it, so that a process logs in only once. */
+	readonly authorize: Authorize | undefined;
 }
 
 /**
@@ -118,6 +121,7 @@ export async function openContextWith(
 	return {
 		config,
 		consulAgentOf,
+		authorize,
 		settings,
 		digest,
 		self,

@@ -12,7 +12,7 @@ describe('with other set-ups of Masakari', { concurrency: true }, () => {
 	testMethods(openLab, (title, options, story) => void test(title, options, story));
 
 	// The simulator's Masakari has no notifications about processes.
-	test('a hold names the process monitor that has put the host on maintenance', slow, async () => {
+	test('a host is held if the process monitor has put it on maintenance', slow, async () => {
 		const lab = await withVms(openLab('n8', setup));
 		const { rest, masakariUrl } = lab.real.openstack;
 		const notification = {
@@ -23,9 +23,9 @@ describe('with other set-ups of Masakari', { concurrency: true }, () => {
 		};
 		await rest('POST', `${masakariUrl}/notifications`, { notification });
 		await untilStatus(lab, 'finished');
-		await untilOutput(lab, /process monitor has reported/, 'explain', 'n8');
+		await untilOutput(lab, /a report of its process monitor/, 'explain', 'n8');
 		await lab.crash();
 		const { text } = await lab.until('the page', () => pagesOf(lab)[0]);
-		assert.match(text, /process monitor has put it on maintenance/);
+		assert.match(text, /Masakari has it on maintenance/);
 	});
 });

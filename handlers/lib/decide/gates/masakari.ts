@@ -57,7 +57,6 @@ export function masakariHold({ host, name }: HostFacts, context: PlanContext): C
 			segment,
 			alive: isHealthy,
 			...(isOurs && { by_recovery: true }),
-			...(segmentHost.isSetByProcessMonitor && { by_process_monitor: true }),
 		};
 	}
 

@@ -42,6 +42,7 @@ import {
 	sendWithTokenRetry,
 } from './api-request.ts';
 import type { HostListFile } from './host-list-file.ts';
+import type { HostQuery } from './masakari-hosts.ts';
 import { readMasakariFacts } from './masakari-lists.ts';
 import { apiVersionHeader, expectJson, openGet, readAllPages } from './masakari-requests.ts';
 
@@ -63,9 +64,13 @@ export interface Masakari {
 	/**
 	 * Reads the segments, their hosts, Masakari's clock, and the COMPUTE_HOST notifications that are
 	 * recent (`notificationLookbackMs`) or still `new`. With `only`, the entries of other hosts may be
-	 * a few minutes old.
+	 * a few minutes old. So may those outside one host's segment, with `segmentOf`.
 	 */
-	readFacts(now: () => EpochMs, only?: ReadonlySet<string>): Promise<MasakariFacts>;
+	readFacts(
+		now: () => EpochMs,
+		only?: ReadonlySet<string>,
+		scope?: Pick<HostQuery, 'segmentOf'>,
+	): Promise<MasakariFacts>;
 	/**
 	 * Lists the COMPUTE_HOST notifications of one host that were generated at `since` or later,
 	 * newest first.
@@ -139,7 +144,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 	const requestOptions = { signal, timeoutMs, connectTimeoutMs, now: Date.now, onRepeat, slowness };
 	const get = openGet(authorize, requestOptions);
 	return {
-		readFacts: async (now, only) => {
+		readFacts: async (now, only, scope) => {
 			const cancelRest = new AbortController();
 			const combinedSignal = allowManyListeners(AbortSignal.any([signal, cancelRest.signal]));
 			const { listsTimeoutMs } = options;
@@ -147,7 +152,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			const facts = await readMasakariFacts(
 				authorize,
 				{ ...requestOptions, signal: combinedSignal, now },
-				{ lookbackMs: options.notificationLookbackMs, lastList: options.lastList, only },
+				{ lookbackMs: options.notificationLookbackMs, lastList: options.lastList, only, ...scope },
 			);
 			const isLate = !facts.ok && cancelRest.signal.aborted;
 			clearTimeout(timer);

@@ -23,6 +23,8 @@ import { expectJson, type Get, readAllPages } from './masakari-requests.ts';
 export interface HostQuery {
 	/** The hosts whose entries must be current, by Consul's names. By default all must be. */
 	readonly only?: ReadonlySet<string> | undefined;
+	/** For a command about this host: only its segment is listed, and the others may be a few minutes old. */
+	readonly segmentOf?: string | undefined;
 	readonly lastList?: HostListFile | undefined;
 }
 
@@ -82,6 +84,28 @@ async function readRow(get: Get, { segment, host, marker }: RowPosition) {
 	};
 }
 
+const hasSameSegments = (last: HostLists, segments: readonly Segment[]): boolean =>
+	segments.length === last.size && segments.every(({ uuid }) => last.has(uuid));
+
+/** Returns the last lists, with a current one of this host's segment. Null if all hosts must be listed. */
+async function refreshSegment(
+	get: Get,
+	segments: readonly Segment[],
+	host: string,
+	last: HostLists,
+): Promise<ReadLists | null> {
+	if (!hasSameSegments(last, segments)) return null;
+	const wanted = new Set([hostIdOf(host)]);
+	const own = new Set(findRows(wanted, last).map(({ segment }) => segment));
+	const { lists, responses } = await listAllHosts(
+		get,
+		segments.filter(({ uuid }) => own.has(uuid)),
+	);
+	// A host that is not there may be new, or have moved to another segment.
+	if (findRows(wanted, lists).length === 0) return null;
+	return { lists: new Map([...last, ...lists]), responses };
+}
+
 /** Returns the last lists with current rows for these hosts. Null if all hosts must be listed. */
 async function refreshRows(
 	get: Get,
@@ -89,7 +113,7 @@ async function refreshRows(
 	hosts: ReadonlySet<string>,
 	last: HostLists,
 ): Promise<ReadLists | null> {
-	if (segments.length !== last.size || !segments.every(({ uuid }) => last.has(uuid))) return null;
+	if (!hasSameSegments(last, segments) || countHosts(last) < listedHostsPerRequest) return null;
 	const rows = findRows(hosts, last);
 	if (rows.length * listedHostsPerRequest > countHosts(last)) return null;
 	const answers = await mapWithLimit(rows, maxParallelRequests, (row) => readRow(get, row));
@@ -103,7 +127,7 @@ async function refreshRows(
 }
 
 function hostsByName(segments: readonly Segment[], lists: HostLists) {
-	const hosts = new Map<string, SegmentHost & Pick<ListedHost, 'updated_at'>>();
+	const hosts = new Map<string, SegmentHost>();
 	for (const { uuid, name, enabled, recoveryMethod } of segments) {
 		const method = recoveryMethod && { recoveryMethod };
 		const segment = { segment: name, segment_enabled: enabled, ...method };
@@ -117,15 +141,18 @@ function hostsByName(segments: readonly Segment[], lists: HostLists) {
 export async function readHosts(
 	get: Get,
 	segments: readonly Segment[],
-	{ only, lastList }: HostQuery,
+	{ only, segmentOf, lastList }: HostQuery,
 ) {
-	const last = only && lastList?.read();
+	const last = (only || segmentOf) && lastList?.read();
+	const ofSegment = segmentOf && last && (await refreshSegment(get, segments, segmentOf, last));
+	if (ofSegment)
+		return { hosts: hostsByName(segments, ofSegment.lists), responses: ofSegment.responses };
 	const refreshed = only && last && (await refreshRows(get, segments, only, last));
 	if (only && refreshed) {
 		const { lists, responses } = refreshed;
 		return { hosts: hostsByName(segments, lists), currentOnlyFor: only, responses };
 	}
 	const { lists, responses } = await listAllHosts(get, segments);
-	if (countHosts(lists) >= listedHostsPerRequest) lastList?.write(lists);
+	lastList?.write(lists);
 	return { hosts: hostsByName(segments, lists), responses };
 }

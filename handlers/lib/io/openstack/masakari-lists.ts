@@ -9,7 +9,6 @@ import {
 import type { HttpResponse } from '../http/http.ts';
 import type { Authorize, RequestOptions } from './api-request.ts';
 import { type HostQuery, readHosts } from './masakari-hosts.ts';
-import { withProcessFailures } from './masakari-process-failures.ts';
 import { openGet, readAllPages } from './masakari-requests.ts';
 
 const hourMs = 3_600_000;
@@ -52,10 +51,9 @@ export async function readMasakariFacts(
 			a.generated_time < b.generated_time ? 1 : a.generated_time > b.generated_time ? -1 : 0,
 		);
 		const listResponses = [segments, recent, unprocessed].flatMap((result) => result.responses);
-		const hosts = await withProcessFailures(listed.hosts, rows, get);
 		const offsetMs =
 			medianOffsetMs([...listResponses, ...responses]) ?? (await authorize()).clockOffsetMs ?? null;
-		return { ok: true, date: now() - (offsetMs ?? 0), offsetMs, ...listed, hosts, rows };
+		return { ok: true, date: now() - (offsetMs ?? 0), offsetMs, ...listed, rows };
 	} catch (error) {
 		const failure = { ok: false, error: messageOf(error) } as const;
 		return error instanceof CredentialsError ? { ...failure, rejected: error.method } : failure;

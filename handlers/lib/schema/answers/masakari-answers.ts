@@ -33,8 +33,6 @@ export interface ListedHost {
 	readonly name: string;
 	readonly on_maintenance: boolean;
 	readonly reserved?: true;
-	/** When the row was last changed, as Masakari writes it. Only a host on maintenance has it. */
-	readonly updated_at?: string;
 }
 
 /** A notification in the response to a POST, or to a GET of a single notification. */
@@ -65,7 +63,6 @@ const host = shape.object({
 	...listItemFields,
 	on_maintenance: shape.orNull(shape.boolean),
 	reserved: shape.optional(anything),
-	updated_at: shape.optional(anything),
 });
 const notification = shape.object({
 	...notificationFields,
@@ -119,19 +116,15 @@ export const parseSegments: Parse<Page<Segment>> = (value, key) =>
 
 /** A page of `GET /v1/segments/{uuid}/hosts`. */
 export const parseHosts: Parse<Page<ListedHost>> = (value, key) =>
-	pageOf(
-		parseHostList(value, key).hosts,
-		({ id, uuid, name, on_maintenance, reserved, updated_at }) => {
-			return {
-				id,
-				uuid,
-				name,
-				on_maintenance: !!on_maintenance,
-				...(reserved === true && { reserved }),
-				...(on_maintenance && typeof updated_at === 'string' && { updated_at }),
-			};
-		},
-	);
+	pageOf(parseHostList(value, key).hosts, ({ id, uuid, name, on_maintenance, reserved }) => {
+		return {
+			id,
+			uuid,
+			name,
+			on_maintenance: !!on_maintenance,
+			...(reserved === true && { reserved }),
+		};
+	});
 
 function pageOf<R extends { readonly id: number }, T>(
 	raw: readonly R[],

@@ -230,30 +230,14 @@ for (const [name, response, error] of errors) {
 	});
 }
 
-test('a maintenance is put down to the process monitor only if that has reported the host at that time', async (t) => {
-	const hosts = [1, 2, 3].map((id) => ({
-		...host(id, `n${id}`, true),
-		updated_at: '2026-11-20T08:00:02.000000',
-	}));
-	const failure = { event: 'STOPPED', process_name: 'libvirtd' };
-	const failures = [
-		row(1, '2026-11-20T08:00:00.000000', failure, 'finished'),
-		{ ...row(2, '2026-11-21T08:00:00.000000', failure, 'finished'), source_host_uuid: 'h-2' },
-	];
-	for (const isRefused of [false, true]) {
-		const { endpoint } = await serveJson(t, ({ searchParams }) => {
-			const isAsked = searchParams.get('type') === 'PROCESS';
-			const notifications = isAsked && !searchParams.has('marker') ? failures : [];
-			return isAsked && isRefused
-				? { status: 403, json: {} }
-				: { json: { segments: [segments[0]], hosts, notifications } };
-		});
-		const facts = await readFacts(endpoint);
-		assert.deepEqual(
-			facts.ok && [...facts.hosts.values()].map((one) => !!one.isSetByProcessMonitor),
-			[!isRefused, false, false],
-		);
-	}
+test('a host on maintenance takes no further request', async (t) => {
+	const hosts = [{ ...host(1, 'n1', true), updated_at: '2023-11-20T08:00:02.000000' }];
+	let requests = 0;
+	const { endpoint } = await serveJson(t, () => {
+		requests++;
+		return { json: { segments: [segments[0]], hosts, notifications: [] } };
+	});
+	assert.deepEqual([(await readFacts(endpoint)).ok, requests], [true, 4]);
 });
 
 test("a host has its segment's recovery method, and says whether it is reserved", async (t) => {

@@ -217,11 +217,8 @@ export const hostsInService = (
  */
 function outOfServiceFindings(comparison: Comparison): Finding[] {
 	const stillOnMaintenance = inService(comparison).filter(({ on_maintenance }) => on_maintenance);
-	return stillOnMaintenance.map(({ name, host, isSetByProcessMonitor }) => ({
-		...finding('out-of-service', levels.warning, {
-			name,
-			...(isSetByProcessMonitor && { by_process_monitor: true }),
-		}),
+	return stillOnMaintenance.map(({ name, host }) => ({
+		...finding('out-of-service', levels.warning, { name }),
 		host,
 	}));
 }
