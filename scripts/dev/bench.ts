@@ -22,6 +22,7 @@
  * real guests, beside masakari-monitors. `threads` times the evacuation of forty VMs on a real Nova.
  *
  * And so does `npm run bench -- storm [HOSTS…]`, which needs root. It measures large outages.
+ * `npm run bench -- cost [--base DIST] [HOSTS…]` measures each check and command in the recommended configuration.
  */
 
 import { join } from 'node:path';
@@ -181,13 +182,13 @@ async function benchmarkInLab(name: string, setup: string, wrapper: string): Pro
 	return exitCode;
 }
 
-async function benchmarkStorm(sizes: readonly string[]): Promise<number> {
+async function benchmarkInNamespace(name: string, args: readonly string[]): Promise<number> {
 	const node = join(await fetchNode(), 'bin/node');
 	const { exitCode = 1 } = await execa({
 		cwd: root,
 		stdio: 'inherit',
 		reject: false,
-	})`sh test/support/bin/partition ${node} --import tsx scripts/dev/bench/storm.ts ${sizes}`;
+	})`sh test/support/bin/partition ${node} --import tsx scripts/dev/bench/${name}.ts ${args}`;
 	return exitCode;
 }
 
@@ -195,7 +196,13 @@ async function main(): Promise<number> {
 	if (process.argv[2] === 'guests') return await benchmarkInLab('guests', 'guests', 'partition');
 	if (process.argv[2] === 'threads')
 		return await benchmarkInLab('threads', 'openstack', 'openstack');
-	if (process.argv[2] === 'storm') return await benchmarkStorm(process.argv.slice(3));
+	if (process.argv[2] === 'storm')
+		return await benchmarkInNamespace('storm', process.argv.slice(3));
+	if (process.argv[2] === 'cost') {
+		for (const setup of ['fencing', 'fping'])
+			await execa({ cwd: root, stdio: 'inherit' })`sh test/support/setup/${setup}`;
+		return await benchmarkInNamespace('cost', process.argv.slice(3));
+	}
 	if (process.argv[2] === 'year')
 		return await runBundled('scripts/dev/bench/year/main.ts', process.argv.slice(3));
 	const printer = openPrinter({ isJson: false });

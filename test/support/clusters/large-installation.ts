@@ -26,7 +26,11 @@ import { openHubKv } from './hub-kv.ts';
 /** What one run of an executable has printed and used. */
 export interface MeasuredRun {
 	readonly text: string;
+	readonly exitCode: number | undefined;
+	readonly wallSeconds: number;
 	readonly cpuSeconds: number;
+	/** That of the programs that it has started and waited for, such as fence agents. */
+	readonly childCpuSeconds: number;
 	readonly peakMb: number;
 	readonly probes: number;
 	readonly bmcLogins: number;
@@ -37,7 +41,28 @@ export interface MeasuredRun {
 	readonly kvWrites: number;
 }
 
-const usageReporter = `process.on('exit', () => require('node:fs').writeFileSync(process.env.USAGE_FILE, JSON.stringify(process.resourceUsage())));`;
+/** The fields 16 and 17 of `stat` are the children's CPU time, in hundredths of a second. */
+const usageReporter = `process.on('exit', () => {
+	const fs = require('node:fs');
+	const [user, system] = fs.readFileSync('/proc/self/stat', 'utf8').split(') ')[1].split(' ').slice(13);
+	const usage = { ...process.resourceUsage(), childSeconds: (Number(user) + Number(system)) / 100 };
+	fs.writeFileSync(process.env.USAGE_FILE + process.pid, JSON.stringify(usage));
+});`;
+
+/** Stops a process after this time, even in a synchronous loop. Returns the CPU time that it had used. */
+function stopAfter(
+	seconds: number,
+	{ pid, kill }: { pid?: number; kill: (signal: 'SIGKILL') => unknown },
+) {
+	const stopped = { cpuSeconds: 0, cancel: () => clearTimeout(timer) };
+	const timer = setTimeout(() => {
+		const [user, system] =
+			readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ').slice(11) ?? [];
+		stopped.cpuSeconds = (Number(user) + Number(system)) / 100;
+		kill('SIGKILL');
+	}, seconds * 1000);
+	return stopped;
+}
 
 /** Logs each action beside itself, and reports a host as on until it has been switched off. */
 const fenceAgent = `#!/bin/sh
@@ -59,7 +84,10 @@ function fencingText(names: readonly string[], agent: string): string {
 
 export type LargeInstallation = Awaited<ReturnType<typeof startLargeInstallation>>;
 
-export async function startLargeInstallation(hostCount: number, node = process.execPath) {
+export async function startLargeInstallation(
+	hostCount: number,
+	{ dist = fromRoot('dist'), segmentCount = 1 } = {},
+) {
 	const names = Array.from({ length: hostCount }, (_, i) => {
 		return `compute-${String(i + 1).padStart(4, '0')}.az1.cloud.example.org`;
 	});
@@ -71,6 +99,14 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 	const crashed = new Set<string>();
 	const openStack = await startStandIn({
 		hosts: names,
+		...(segmentCount > 1 && {
+			masakari: {
+				hosts: Array.from({ length: segmentCount }, (_, segment) => ({
+					name: `segment-${segment}`,
+					hosts: names.filter((_, i) => Math.floor((i * segmentCount) / hostCount) === segment),
+				})),
+			},
+		}),
 		sendsHeartbeats: (host) => !crashed.has(host),
 	});
 
@@ -110,27 +146,37 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 		};
 	}
 
-	/** Runs a file of `dist/`, such as `checks/pipeline`. */
-	async function run(executable: string, ...args: string[]): Promise<MeasuredRun> {
+	/** Runs a file of `dist/`, such as `checks/pipeline`, and stops it after this time. */
+	async function runWithin(
+		seconds: number,
+		executable: string,
+		...args: string[]
+	): Promise<MeasuredRun> {
 		const before = await readCounters();
-		const script = ['-r', file('usage.cjs'), fromRoot(`dist/${executable}.js`)];
-		const { all } = await execa(node, [...script, ...args, '--config', configFile], {
+		const script = ['-r', file('usage.cjs'), join(dist, `${executable}.js`)];
+		const child = execa(process.execPath, [...script, ...args, '--config', configFile], {
 			env: {
 				...env,
 				[CLOUD_MARK_VARIABLE]: cloud.dir,
-				USAGE_FILE: file('usage.json'),
+				USAGE_FILE: file('usage-'),
 			},
 			extendEnv: false,
 			stdin: 'ignore',
 			all: true,
 			reject: false,
 		});
+		const stopped = stopAfter(seconds, child);
+		const { all, exitCode, durationMs } = await child.finally(stopped.cancel);
 		const after = await readCounters();
-		const usage: NodeJS.ResourceUsage = JSON.parse(readFileSync(file('usage.json'), 'utf8'));
+		const usage =
+			stopped.cpuSeconds > 0 ? null : JSON.parse(readFileSync(file(`usage-${child.pid}`), 'utf8'));
 		return {
 			text: all,
-			cpuSeconds: (usage.userCPUTime + usage.systemCPUTime) / 1e6,
-			peakMb: usage.maxRSS / 1024,
+			exitCode,
+			wallSeconds: durationMs / 1000,
+			cpuSeconds: usage ? (usage.userCPUTime + usage.systemCPUTime) / 1e6 : stopped.cpuSeconds,
+			childCpuSeconds: usage?.childSeconds ?? 0,
+			peakMb: (usage?.maxRSS ?? 0) / 1024,
 			probes: after.probes - before.probes,
 			bmcLogins: after.bmcLogins - before.bmcLogins,
 			requests: after.requests - before.requests,
@@ -139,8 +185,23 @@ export async function startLargeInstallation(hostCount: number, node = process.e
 		};
 	}
 
+	const run = (executable: string, ...args: string[]) => runWithin(3600, executable, ...args);
+
+	/** Gives the agent a check of hostmonitor with this output, which Consul does not run. */
+	async function setCheckOutput(name: string, text: string): Promise<void> {
+		const put = (path: string, body: object) =>
+			fetch(`${hub}/v1/agent/check/${path}`, { method: 'PUT', body: JSON.stringify(body) });
+		const id = `hostmonitor-${name}`;
+		const update = () => put(`update/${id}`, { Status: 'passing', Output: `${text}\n` });
+		if ((await update()).ok) return;
+		await put('register', { ID: id, Name: name, TTL: '24h', Status: 'passing' });
+		await update();
+	}
+
 	return {
 		names,
+		runWithin,
+		setCheckOutput,
 		openStack,
 		kv,
 		configure,
