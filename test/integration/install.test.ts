@@ -180,6 +180,8 @@ describe('an installation by hostmonitor render', () => {
 			'snapshot-network management',
 			'snapshot-network storage',
 		]);
+		// The digest is stored last, after the controller has read and written both folders of reports.
+		await eventually(async () => (await kv.get('status-writer/'))?.text.includes('"downtime"'));
 		const path = '/v1/health/checks/hostmonitor';
 		await eventually(async () => {
 			const headers = { 'x-consul-token': tokenOf('management', 'root') };

@@ -40,7 +40,7 @@ export async function runInteractively(demo: Demo, exitCode: number): Promise<ne
 	const places = {
 		page: pathToFileURL(statusPageFile).href,
 		ui: `${http}/ui`,
-		kv: `${consulBinary()} kv get -http-addr=${http} -recurse hostmonitor/`,
+		kv: `${consulBinary()} kv get -http-addr=${http} hostmonitor/status/rack1-n2`,
 		shell: `bash --rcfile ${shell.env['BASH_ENV']}`,
 		hostmonitor: 'hostmonitor --help, in that shell',
 		masakari: 'openstack notification list, in that shell',

@@ -5,12 +5,13 @@ import { pathToFileURL } from 'node:url';
 import { tableText } from '#cli/cli/tables.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { systemClock } from '#core/io/clock.ts';
+import { openHubKv } from '#test/support/clusters/hub-kv.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { hostsRunning } from '../testbed/testbed.ts';
 import { awaitFencedReport, printVerdict, tellCrashStory } from './crash-story.ts';
 import { notificationText } from './expected-notifications.ts';
 import { awaitDetection, cutHubNetwork, printDemoFailure } from './milestones.ts';
-import { runHostmonitor, waitTimeoutMs } from './observer.ts';
+import { firstControllerUrl, runHostmonitor, waitTimeoutMs } from './observer.ts';
 import { type Demo, vmsByHost } from './setup.ts';
 import type { Timeline } from './terminal.ts';
 
@@ -139,6 +140,7 @@ async function tellSwitchFailure(demo: Demo): Promise<Outcome> {
 	const lines = [page.summary, page.outlook, `Next: ${page.next}`].map((line) => `\n| ${line}`);
 	const fields = { controller: page.controller, line: page.text };
 	log('held', `The operator is paged once:${lines.join('')}`, fields);
+	await printStatusKey(demo, hosts[0] ?? '', log);
 	await runHostmonitor(cloud, 'status', '--html', statusPageFile);
 	testbed.setSwitch('on');
 	await Promise.all(hosts.map((host) => consul.untilSerfStatus('storage', host, 'passing')));
@@ -146,6 +148,27 @@ async function tellSwitchFailure(demo: Demo): Promise<Outcome> {
 	assert.deepEqual(new Set(pagesOf(demo).map(({ id }) => id)), new Set([page.id]));
 	const result = 'waited for the switch, never restarted';
 	return { failure: "a rack's switch failed", hosts, isEvacuated: false, result };
+}
+
+/** Prints the key of a host once it shows the hold. */
+async function printStatusKey({ cloud }: Demo, host: string, log: Timeline['log']): Promise<void> {
+	const kv = openHubKv(firstControllerUrl(cloud, cloud.hub));
+	const readIfHeld = async () => {
+		const text = (await kv.get(`status/${host}`))?.text;
+		return text && JSON.parse(text).stage === 'held' && text;
+	};
+	const text = await eventually(readIfHeld, {
+		timeoutMs: waitTimeoutMs,
+		what: `the key of ${host}`,
+	});
+	const key = `hostmonitor/status/${host}`;
+	const lines = text.split('\n').map((line) => `\n| ${line}`);
+	const fields = { key, value: JSON.parse(text) };
+	log(
+		'status_key',
+		`Each host's state is in KV. consul kv get ${key} prints:${lines.join('')}`,
+		fields,
+	);
 }
 
 function printResult({ printer, masakari }: Demo, outcomes: readonly Outcome[], seconds: number) {

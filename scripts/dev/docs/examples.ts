@@ -138,7 +138,10 @@ async function renderExamples(): Promise<Record<string, string>> {
 		history: await consoleBlock(afterOutages, ['history']),
 		'history-vms': await consoleBlock(afterOutages, ['history', '--vms']),
 		hosts: await consoleBlock(withoutPower, ['hosts']),
-		'status-key': codeBlock('console', statusKey),
+		'status-and-key': codeBlock(
+			'console',
+			`${await transcript(withoutPower, ['status'])}\n\n${statusKey}`,
+		),
 		'status-healthy': await consoleBlock(healthy, ['status']),
 		maintenance: await consoleBlock(healthy, [
 			'maintenance',

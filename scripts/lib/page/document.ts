@@ -28,7 +28,8 @@ export function documentOf({ page, title, data, text, refreshSeconds }: PageDocu
 		typeof value === 'string' ? escapeBidiControls(value) : value,
 	);
 	const { body, script, style } = readAssets(page);
-	const policy = contentSecurityPolicy + (refreshSeconds ? "; connect-src 'self'" : '');
+	const policy =
+		contentSecurityPolicy + (refreshSeconds ? "; connect-src 'self'; frame-src file:" : '');
 	const refresh = refreshSeconds
 		? `<noscript><meta http-equiv="refresh" content="${refreshSeconds}"></noscript>\n`
 		: '';

@@ -109,7 +109,7 @@ test('status does not pass over VMs that Nova has yet to confirm', async () => {
 	const { cloud, run, wait } = await startCloud({ features: ['long-grace'], fencing: 'none' });
 	cloud.machine('n01').fail('hung', 20, 80);
 	await wait(95);
-	assert.match((await run(status)).text, /Nova has yet to confirm that 2 VMs run again/);
+	assert.match((await run(status)).text, /^2 VMs may be down\. .*2 down\?.*Nova checks its VMs/s);
 });
 
 test('no alert denies that hostmonitor starts the VMs of a host that boots around their deadline', async () => {

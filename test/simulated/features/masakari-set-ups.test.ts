@@ -215,6 +215,13 @@ test('an unmarked VM that a quick reboot has stopped gets a warning, and a marke
 	await until(() => pages().length > 0);
 });
 
+test('status says that an unmarked VM waits for the operator once Masakari has finished', async () => {
+	const { cloud, until, wait, run } = await withUnmarkedVm();
+	await until(() => cloud.masakari.rows[0]?.status === 'finished');
+	await wait(300);
+	assert.match((await run(status)).text, /^n01 .* 1 down .* waits for you$/m);
+});
+
 test('a marked VM that stays down beside an unmarked one still pages', async () => {
 	const { cloud, until, pages } = await withUnmarkedVm();
 	cloud.nova.fullHosts = new Set(cloud.hosts);

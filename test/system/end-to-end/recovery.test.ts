@@ -4,8 +4,10 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { openHubKv } from '#test/support/clusters/hub-kv.ts';
 import {
 	type InstalledCloud,
+	runningHubUrl,
 	startInstalledCloud,
 } from '#test/support/clusters/installed-cloud.ts';
 import {
@@ -13,6 +15,7 @@ import {
 	notifiedIncident,
 	stoppedPosts,
 } from '#test/support/clusters/notifications.ts';
+import { eventually } from '#test/support/eventually.ts';
 import { findingLinePattern, healthyPipelinePattern } from '#test/support/findings.ts';
 import { slow } from '#test/support/suites/slow.ts';
 
@@ -52,6 +55,15 @@ test("every controller's check shows the status of Masakari's recovery", async (
 		await cloud.untilCheckMatches(controller, line, finished);
 });
 
+const readKey = async (key: string) =>
+	JSON.parse((await openHubKv(runningHubUrl(cloud)).get(key))?.text ?? '{}');
+
+test('each host has its state in words in KV', async () => {
+	await eventually(async () => (await readKey(`status/${host}`)).stage === 'evacuated');
+	const { stage, verdict } = await readKey('status/compute-2');
+	assert.deepEqual([stage, verdict], ['healthy', 'none']);
+});
+
 test('when the host is back, its incident is closed and Masakari gets STARTED', slow, async () => {
 	const { masakari, until } = cloud;
 	masakari.clearMaintenance(host);
@@ -69,3 +81,17 @@ test('when the host is back, its incident is closed and Masakari gets STARTED', 
 		assert.equal(Status, 'passing');
 	}
 });
+
+test(
+	'if the controller that writes those keys crashes, another takes them over',
+	slow,
+	async () => {
+		const { controller } = await readKey('status-writer/');
+		const indexOfKey = async () =>
+			(await openHubKv(runningHubUrl(cloud)).get('status/compute-2'))?.index;
+		const before = await indexOfKey();
+		await cloud.host(controller).kill();
+		await eventually(async () => ((await indexOfKey().catch(() => before)) ?? before) !== before);
+		assert.notEqual((await readKey('status-writer/')).controller, controller);
+	},
+);

@@ -86,6 +86,28 @@ test('the keyboard alone can select a failure and step through its events', asyn
 	assert.equal(await countHosts(page, 'reported'), 1);
 });
 
+test('on a fresh page, the arrow keys select a failure', async (t) => {
+	const page = await openPage(t, 'whole');
+	const first = await visibleText(page, '#name');
+	await page.keyboard.press('ArrowDown');
+	assert.notEqual(await visibleText(page, '#name'), first);
+});
+
+test('the page has the notes of the text', async (t) => {
+	const cloud = writeInventedCloud(dir, {
+		hosts: hostsInRacks(3, 3),
+		settings: { fencing: { mode: 'verify' } },
+	});
+	await writePage('verify', ...cloud, '--failure', 'crash');
+	const page = await openPage(t, 'verify');
+	const { notes } = JSON.parse((await page.textContent('#report')) ?? '');
+	assert.notDeepEqual(notes, []);
+	assert.deepEqual(
+		await page.locator('#notes li').allInnerTexts(),
+		notes.map(({ text }: { text: string }) => text),
+	);
+});
+
 test('the URL fragment selects the moment, and Play continues from there to the end', async (t) => {
 	const page = await openPage(t, 'whole', '#link@3');
 	assert.equal(await visibleText(page, '#clock'), '3 s');

@@ -84,7 +84,7 @@ test('hosts that die together are one finding, another names the limit, and stat
 	]);
 	await expectRun(
 		cloud.runStatus,
-		new RegExp(`^${hostCount - deadCount - 1} of ${hostCount} hosts are protected`),
+		new RegExp(`^(.* down\\. )?${hostCount - deadCount - 1} of ${hostCount} hosts are protected`),
 	);
 });
 

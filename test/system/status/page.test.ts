@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -10,13 +10,22 @@ import { join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import { status as statusCommand } from '#cli/operate/status/command.ts';
 import { pageCloudOf } from '#cli/operate/status/page/cloud.ts';
 import type { StatusPage } from '#cli/operate/status/page/content.ts';
 import { statusPageOf } from '#cli/operate/status/page/html.ts';
+import { vms as vmsCommand } from '#cli/operate/vms/list-command.ts';
+import { startCloud } from '#test/simulated/features/operated-cloud.ts';
 import { planAfter, withSameHealth } from '#test/support/memory/world.ts';
-import { openBrowser, openCheckedPage, visibleText } from '#test/support/page/browser.ts';
+import {
+	openBrowser,
+	openCheckedPage,
+	stopClock,
+	visibleText,
+} from '#test/support/page/browser.ts';
 import { hostsInRacks } from '#test/support/page/invented-cloud.ts';
 import {
+	dataOf,
 	failSwitch,
 	healthyCloud,
 	placeVms,
@@ -109,19 +118,86 @@ test('a failed switch is one finding, and a click on a host shows what holds it'
 	);
 	assert.match(await visibleText(page, '#problems'), /CRITICAL\s+held-by-together.*Next: \w/s);
 	assert.equal(await page.getByRole('article').count(), 1);
+	assert.match(await visibleText(page, '#problems .next code'), /^hostmonitor recover .*"TEXT"$/);
 	await tiles(page, 'r1-n3').click();
+	await untilShown(page, '.timeline', /failed, and not reported/);
 	await untilShown(page, '#host', /^r1-n3.*together: Consul lost it at about the same time/);
 });
 
-test('a failed evacuation comes first, with its VMs and its timeline', async (t) => {
+test('a failed evacuation has a card, its VMs and its timeline', async (t) => {
 	const page = await open(t, failedEvacuation);
-	assert.match(await visibleText(page, '#problems article'), /CRITICAL\s+recovery-failed/);
-	assert.match(await visibleText(page, '#vms tbody tr'), /^db\s+r2-n7\s.*ERROR/s);
+	await untilShown(page, '#problems article', /CRITICAL\s*recovery-failed/);
+	await page.click('#all-vms');
+	await untilShown(page, '#vms tbody tr', /^db\s*r2-n7.*ERROR/s);
 	await tiles(
 		page,
 		'r2-n7: needs an operator; management down, tenant down, storage down; power off',
 	).click();
 	await untilShown(page, '.timeline', /power-off requested.*notification accepted.*status: failed/);
+});
+
+test("during a rack's failed evacuation, the page's figures equal those of status and vms", async (t) => {
+	const otherSettings = { storm: { at_once: 4, per_hour: 10 } };
+	const { cloud, run, wait } = await startCloud({ hostCount: 12, otherSettings });
+	const rack = ['n01', 'n02', 'n03', 'n04'];
+	for (const host of rack) {
+		while (cloud.nova.vmsOn(host).length < 3) cloud.nova.addVm(host);
+		cloud.machine(host).fail('off', 20);
+	}
+	for (const [i, vm] of cloud.nova.vmsOn('n01').slice(0, 2).entries())
+		Object.assign(vm, { name: 'db', project: `project-${i}` });
+	cloud.nova.isSchedulable = () => false;
+	await wait(1400);
+	const [headline = ''] = (await run(statusCommand)).text.split('\n');
+	const listed = (await run(vmsCommand)).text;
+	const page = await open(t, dataOf((await run(statusCommand, '--html -')).text));
+	assert.equal(headline, '12 VMs are down. 8 of 12 hosts are protected.');
+	assert.match(listed, /^12 VMs are down\./);
+	assert.equal(await visibleText(page, '#headline'), headline);
+	assert.match(await visibleText(page, '#tally'), /^12\s+VMs down/);
+	assert.match(await visibleText(page, '#problems article'), /12 VMs are down.*No valid host/s);
+	await page.click('#all-vms');
+	const names = await page.locator('#vms tbody b').allInnerTexts();
+	assert.deepEqual(names.toSorted(), listed.match(/^(db \(\S+\)|vm\d+)/gm)?.toSorted());
+	assert.match(await visibleText(page, '#vms'), /db \(\S+\)\s+project project-0/);
+});
+
+test('VMs that Nova has yet to confirm are neither "OK" nor "down"', async (t) => {
+	const { cloud, run, wait } = await startCloud({ features: ['long-grace'], fencing: 'none' });
+	cloud.machine('n01').fail('off', 20, 70);
+	await wait(105);
+	const page = await open(t, dataOf((await run(statusCommand, '--html -')).text));
+	assert.match((await run(vmsCommand)).text, /^2 VMs may be down\./);
+	assert.match(await page.title(), /^UNCONFIRMED: 2 VMs may be down\./);
+	assert.match(await visibleText(page, '#tally'), /^2\s+VMs may be down/);
+});
+
+test('a short name opens its host, and the search finds a controller', async (t) => {
+	const cloud = healthy.cloud ?? assert.fail();
+	const racks = cloud.racks.map(({ name, hosts }) => ({
+		name,
+		hosts: hosts.map((host) => ({ ...host, id: `${host.id}.example.org` })),
+	}));
+	const page = await open(t, { ...healthy, cloud: { ...cloud, racks } }, { hash: '#host=R2-n3' });
+	await untilShown(page, '#host', /^r2-n3\W.*Protected/);
+	await page.fill('#search', 'ctl2');
+	assert.doesNotMatch(await visibleText(page, '#racks'), /Nothing matches|ctl1/);
+	await page.keyboard.press('Enter');
+	await untilShown(page, '#host', /^ctl2.*This is a controller/);
+});
+
+test('a page that is opened as a file outlasts the absence of that file', async (t) => {
+	const writtenAt = write(healthy);
+	const page = await browser.newPage();
+	t.after(() => page.close());
+	await stopClock(page, writtenAt);
+	await page.goto(pathToFileURL(file).href);
+	renameSync(file, `${file}.away`);
+	await Promise.all([page.waitForEvent('requestfailed'), page.clock.fastForward(60_000)]);
+	assert.match(await alarmOf(page), /^STALE/);
+	write(failedSwitch, { writtenAt: writtenAt + 70_000 });
+	await page.clock.fastForward(10_000);
+	await untilShown(page, '#problems', 'held-by-together');
 });
 
 test('without colour, a host in trouble still has a symbol and a word', async (t) => {

@@ -15,6 +15,7 @@ import { textFor } from '../../cli/terminal.ts';
 import { capacityLines } from '../capacity.ts';
 import { observeWithFindings } from '../status-observation.ts';
 import { composeJsonStatus, type StatusOutput, statusOutput } from '../status-output.ts';
+import { readCurrentDowntime } from '../stopped-vms.ts';
 import { pageCloudOf, type StatusReading } from './page/cloud.ts';
 import { openLivePage, type PageReading, writePageFile } from './page/file.ts';
 import { statusPageOf } from './page/html.ts';
@@ -66,7 +67,8 @@ async function readStatus(call: Call, values: StatusOptions): Promise<StatusRead
 			world.now,
 			Math.max(0, ...failures),
 		);
-		return { plan: currentPlan, extraFindings: findings, kvPrefix, capacity, checks };
+		const { downtime } = await readCurrentDowntime(operator.kv, world);
+		return { plan: currentPlan, extraFindings: findings, kvPrefix, capacity, checks, downtime };
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
 		throw new ConsulError(
@@ -149,7 +151,7 @@ const options = {
 	},
 	json: {
 		help: [
-			'print {protection, findings, notes, groups, controllers, networks, hosts, paused,',
+			'print {protection, vms, findings, notes, groups, controllers, networks, hosts, paused,',
 			'blocked, room, vm_disks, checks}. The runbook lists the keys of a finding. If a KV value',
 			'cannot be parsed, it is named on stderr, and the exit code is 65',
 		],
@@ -175,12 +177,12 @@ export const status = defineCommand({
 	printsData: ({ json, html }) => json || html === '-',
 	help: [
 		[
-			'Shows how many hosts are protected. A host is protected if hostmonitor would notify',
+			'Shows how many VMs are down, and how many hosts are protected. A host is protected if hostmonitor would notify',
 			'Masakari, should that host alone fail now. It does not count as protected if Ceph',
 			'shows that its VMs could not write after an evacuation.',
 		],
 		[
-			'Any problems follow, the worst first. Each has a [code], which you can look up in the',
+			'Any problems follow: the critical ones first, and among those the ones that keep most VMs down. Each has a [code], which you can look up in the',
 			'runbook, docs/runbook.md. Each host that has a problem also gets a row. The line',
 			'`capacity:` shows whether the VMs of a failed host would fit on the other hosts, and',
 			'is updated every 10 min. For the details of one host, run `hostmonitor explain HOST`.',

@@ -5,17 +5,20 @@
  */
 
 import { groupNamesText } from '#checks/messages/groups.ts';
+import { sentences } from '#checks/messages/parts.ts';
 import type { Finding, Situation } from '#checks/model/finding.ts';
 import { currentOutageOf } from '#checks/report/findings/current-outage.ts';
 import { groupsByTime } from '#checks/report/findings/pipeline/host-groups.ts';
 import { isAboutUnrecoveredHost } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { cloudSituation, inSituation } from '#checks/report/findings/situation.ts';
 import { unservedVmsFor, unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
+import { countDownVms, downVmCountText } from '#checks/report/status/down-vm-counts.ts';
 import type { FindingGroup } from '#checks/report/status/overview.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { capitalize, countText } from '#core/messages/text.ts';
 import { hostIdOf } from '#core/model/names.ts';
-import { othersText, problemsOf } from '../../status-output.ts';
+import type { DownVmsByHost } from '../../affected.ts';
+import { costliestFirst, othersText, problemsOf } from '../../status-output.ts';
 import type { PageHost, PageProblem } from './content.ts';
 import { pageFindingOf } from './hosts.ts';
 
@@ -77,35 +80,64 @@ function sharedStep(shared: Finding): string {
 	return next.includes(placeholder) ? `for each ${placeholder} above, ${next}` : next;
 }
 
-/** Returns one problem for hosts that have the same message. What differs between them is left out. */
-function sharedProblem({ shared, members }: Alike, plan: Plan, cloud: Situation): FindingGroup {
-	const [first, ...others] = members;
-	if (others.length === 0) return { first, others: [] };
+/** The evidence of further hosts is in their own panels. */
+const maxQuotedHosts = 3;
+
+/** Returns the summary of a card for several hosts, which counts the VMs of all. */
+function sharedSummary({ shared, members }: Alike, down: DownVmsByHost): string {
 	const hosts = countText(members.length, 'host');
 	const moved = members.flatMap((found) => movedVmsOf(found) ?? []);
-	const summary =
-		moved.length > 0
-			? `${hosts} have failed: ${countText(
-					moved.reduce((a, b) => a + b),
-					'VM',
-				)} moved, and none is down`
-			: capitalize(shared.summary.replace(placeholder, `each of ${hosts}`));
-	const isShared = others.every((one) => anonymous(one, plan, cloud).evidence === shared.evidence);
+	if (moved.length > 0) {
+		const total = moved.reduce((a, b) => a + b);
+		return `${hosts} have failed: ${countText(total, 'VM')} moved, and none is down`;
+	}
+	const count = downVmCountText(
+		countDownVms(members.flatMap(({ host }) => down.get(host ?? '') ?? [])),
+	);
+	return count
+		? `${hosts} have had an outage: ${count.slice(0, -1)}`
+		: capitalize(shared.summary.replace(placeholder, `each of ${hosts}`));
+}
+
+/** Returns one problem for hosts that have the same message. If they have VMs down, it quotes the first hosts, for the causes. */
+function sharedProblem(
+	alike: Alike,
+	down: DownVmsByHost,
+	plan: Plan,
+	cloud: Situation,
+): FindingGroup {
+	const { shared, members } = alike;
+	const [first, ...others] = members;
+	if (others.length === 0) return { first, others: [] };
+	const summary = sharedSummary(alike, down);
+	const isShared =
+		!down.has(first.host ?? '') &&
+		others.every((one) => anonymous(one, plan, cloud).evidence === shared.evidence);
+	const quoted = movedVmsOf(first) === null ? members.slice(0, maxQuotedHosts) : [];
+	const quotes = sentences(
+		...quoted.flatMap((one) => [one.summary, one.evidence]),
+		quoted.length > 0 && quoted.length < members.length && 'To see the others, click their names',
+	);
 	return {
 		first: {
 			...shared,
 			summary,
 			next: sharedStep(shared),
-			evidence: isShared ? shared.evidence : '',
+			evidence: isShared ? shared.evidence : quotes,
 		},
 		others: others.flatMap(({ host }) => host ?? []),
 	};
 }
 
 /** Returns the cards, the worst first. */
-export function cardsOf(findings: readonly Finding[], plan: Plan, hosts: Hosts): PageProblem[] {
+export function cardsOf(
+	findings: readonly Finding[],
+	down: DownVmsByHost,
+	plan: Plan,
+	hosts: Hosts,
+): PageProblem[] {
 	const cloud = cloudSituation(plan);
-	const problems = problemsOf(findings, plan, { mergesHosts: false });
+	const problems = problemsOf(findings, down, plan, { mergesHosts: false });
 	const outageOf = outagesOf(
 		problems.map(({ first }) => first),
 		plan,
@@ -123,7 +155,8 @@ export function cardsOf(findings: readonly Finding[], plan: Plan, hosts: Hosts):
 		const shared = isAlone ? found : anonymous(found, plan, cloud);
 		const { code, level, summary, outlook, next } = shared;
 		// The hosts of one outage share a card, whatever their numbers of VMs.
-		const subject = movedVmsOf(found) === null ? summary : outageOf.get(found);
+		const ofOthers = down.has(found.host ?? '') ? 'has VMs down' : summary;
+		const subject = movedVmsOf(found) === null ? ofOthers : outageOf.get(found);
 		const key = isAlone ? problem : JSON.stringify([code, level, subject, outlook, next]);
 		const earlier = byMessage.get(key);
 		byMessage.set(
@@ -131,7 +164,8 @@ export function cardsOf(findings: readonly Finding[], plan: Plan, hosts: Hosts):
 			earlier ? { ...earlier, members: [...earlier.members, found] } : { shared, members: [found] },
 		);
 	}
-	return [...byMessage].map(([key, alike]) =>
-		cardOf(typeof key === 'string' ? sharedProblem(alike, plan, cloud) : key, hosts),
+	const merged = [...byMessage].map(([key, alike]) =>
+		typeof key === 'string' ? sharedProblem(alike, down, plan, cloud) : key,
 	);
+	return costliestFirst(merged, down, plan).map((one) => cardOf(one, hosts));
 }

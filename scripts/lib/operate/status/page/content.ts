@@ -4,7 +4,9 @@
  */
 
 import type { Level, Parts } from '#checks/model/finding.ts';
+import type { DownVmCount } from '#checks/report/status/down-vm-counts.ts';
 import type { Health } from '#core/model/health.ts';
+import type { ListedVm } from '#core/model/vm-list.ts';
 import type { Outage } from '../../outages.ts';
 
 export interface StatusPage {
@@ -30,6 +32,7 @@ export interface PageCloud {
 	/** The worst first. */
 	readonly problems: readonly PageProblem[];
 	readonly downVms: readonly PageVm[];
+	readonly vmCount: DownVmCount;
 	/** Each reason why VMs may be down that `downVms` lacks. */
 	readonly vmGaps: readonly string[];
 	/** The newest first, without their timelines. */
@@ -96,7 +99,10 @@ export interface PageProblem extends PageFinding {
 
 export interface PageVm {
 	readonly id: string;
+	/** With the id, if another VM has the same name. */
 	readonly name: string;
+	readonly project: string;
+	readonly state: ListedVm['state'];
 	/** The id of the host whose outage has stopped it. */
 	readonly host: string;
 	readonly downFor: string;

@@ -20,15 +20,18 @@ import { report, selection } from './selection.ts';
 const selectedIndex = () => report.failures.indexOf(selection.row);
 const selectedButton = () => buttonsIn('failures')[selectedIndex()];
 
-/** Left and right step through the events. In the list, up and down select another failure. */
+/** Left and right step through the events, and up and down select another failure. */
 function onKeyDown(event: KeyboardEvent): void {
 	const { key, target } = event;
 	if (event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
+	// On the slider, up and down change the time. Below the list, they must still scroll the page.
 	const isInList = target instanceof Node && byId('failures').contains(target);
+	const selectsFailure =
+		isInList || (target !== slider && byId('failures').getBoundingClientRect().bottom > 0);
 	if (key === 'ArrowLeft' || key === 'ArrowRight') {
 		event.preventDefault();
 		step(key === 'ArrowLeft' ? -1 : 1);
-	} else if (isInList && (key === 'ArrowUp' || key === 'ArrowDown')) {
+	} else if (selectsFailure && (key === 'ArrowUp' || key === 'ArrowDown')) {
 		event.preventDefault();
 		const neighbour = report.failures[selectedIndex() + (key === 'ArrowUp' ? -1 : 1)];
 		selectFailure(neighbour ?? selection.row);

@@ -63,7 +63,7 @@ function variantButtons(): HTMLButtonElement[] {
 }
 
 function drawFooter(): void {
-	const { advice, legend, words: glossary, not_played: notSimulated, assumed, at } = report;
+	const { notes, advice, legend, words: glossary, not_played: notSimulated, assumed, at } = report;
 	const definition = (term: Content, meaning: string) => [
 		element('dt', {}, term),
 		element('dd', {}, meaning),
@@ -71,6 +71,8 @@ function drawFooter(): void {
 	const tableRow = (...cells: Content[]) =>
 		element('tr', {}, ...cells.map((cell) => element('td', {}, cell)));
 
+	fill('notes', listItems(notes.map(({ text }) => text)));
+	byId('notes-box').hidden = notes.length === 0;
 	fill('advice', listItems(advice.map(({ what, why }) => [element('b', {}, what), ` ${why}`])));
 	byId('advice-box').hidden = advice.length === 0;
 	fill(

@@ -3,16 +3,19 @@
 import { byId, type Content, element, fillIfChanged } from '../../../../page/browser/dom.ts';
 import { badge, durationText } from '../../../../page/browser/labels.ts';
 import { healthSymbols } from '../../../../page/browser/tiles.ts';
-import type { PageCloud, PageHost, PageOutage } from '../content.ts';
+import type { PageCloud, PageHost, PageOutage, PageTile } from '../content.ts';
 import { vmTable } from './overview.ts';
 import { findingCard, timeText } from './parts.ts';
-import { hostsOf, tileTexts } from './racks.ts';
+import { findController, findHost, tileTexts } from './racks.ts';
 import { linkToNoHost, selectedHostId } from './view.ts';
 
 /** A longer wait is drawn this long, and striped. Otherwise a repair of days would hide the rest. */
 const maxBarSeconds = 300;
 
-function facts({ healths, power }: PageHost, { networks }: PageCloud): HTMLElement {
+function facts(
+	{ healths, power }: PageTile & Partial<PageHost>,
+	{ networks }: PageCloud,
+): HTMLElement {
 	const fact = (name: string, isGood: boolean, text: string) =>
 		element(
 			'div',
@@ -26,7 +29,7 @@ function facts({ healths, power }: PageHost, { networks }: PageCloud): HTMLEleme
 		healths.map((health, i) =>
 			fact(networks[i] ?? '', health === 'up', `${healthSymbols[health]} ${health}`),
 		),
-		fact('power', power === 'on', power === '?' ? '? unknown' : power),
+		power ? fact('power', power === 'on', power === '?' ? '? unknown' : power) : '',
 	);
 }
 
@@ -84,23 +87,40 @@ function hostContent(host: PageHost, cloud: PageCloud): Content {
 		element('p', {}, host.explanation.join(' ')),
 		host.findings.map((finding) => findingCard(null, finding)),
 		holds(host),
-		vms.length > 0 ? [element('h3', {}, 'Its VMs that are down'), vmTable('host-vms', vms)] : '',
+		vms.length > 0
+			? [element('h3', {}, 'Its VMs that are or may be down'), vmTable('host-vms', vms)]
+			: '',
 		host.outages.map(timeline),
 	];
 }
+
+const controllerTexts: Readonly<Record<string, string>> = {
+	'': 'Its checks are running.',
+	observes: 'It runs in mode observe.',
+	silent: 'Its checks are not running.',
+	warning: 'It cannot read a network, or cannot notify Masakari.',
+};
+
+const controllerContent = (controller: PageTile, cloud: PageCloud): Content => [
+	facts(controller, cloud),
+	element('p', {}, `This is a controller. ${controllerTexts[controller.label] ?? ''}`),
+];
 
 export function drawHostPanel(cloud: PageCloud): void {
 	const id = selectedHostId();
 	byId('host').hidden = id === null;
 	if (id === null) return;
-	const host = hostsOf(cloud).find((one) => one.id === id.toLowerCase());
+	const host = findHost(cloud, id);
+	const controller = findController(cloud, id);
 	const heading = element(
 		'div',
 		{ className: 'row' },
-		element('h2', { id: 'host-name', tabIndex: -1 }, host?.name ?? id),
+		element('h2', { id: 'host-name', tabIndex: -1 }, (host ?? controller)?.name ?? id),
 		host ? badge({ kind: host.kind, text: tileTexts[host.kind] }) : '',
 		element('a', { id: 'close', href: linkToNoHost, ariaKeyShortcuts: 'Escape' }, 'Close'),
 	);
-	const unknown = element('p', {}, 'No host of this name is monitored.');
-	fillIfChanged('host', heading, host ? hostContent(host, cloud) : unknown);
+	const other = controller
+		? controllerContent(controller, cloud)
+		: element('p', {}, 'No host of this name is monitored, or several are.');
+	fillIfChanged('host', heading, host ? hostContent(host, cloud) : other);
 }

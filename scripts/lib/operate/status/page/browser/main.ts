@@ -3,7 +3,7 @@
  * follows the file. It only displays what `status` has found, and has none of hostmonitor's rules.
  */
 
-import { byId } from '../../../../page/browser/dom.ts';
+import { byId, element } from '../../../../page/browser/dom.ts';
 import type { StatusPage } from '../content.ts';
 import { drawFreshness, nextSighting } from './freshness.ts';
 import { drawHostPanel } from './host-panel.ts';
@@ -42,12 +42,27 @@ function show(next: StatusPage): void {
 	draw();
 }
 
+/** The query with which a page that is opened as a file loads itself into a hidden frame. */
+const probeQuery = '?probe';
+
+/** A browser lets no page fetch a local file. So a frame tries to load it, and its script then asks for the reload. */
+function reloadIfFileExists(): void {
+	document.getElementById('probe')?.remove();
+	const src = location.href.replace(/[?#].*/, '') + probeQuery;
+	document.body.append(element('iframe', { id: 'probe', src, hidden: true }));
+}
+
+function onMessage({ source }: MessageEvent): void {
+	const probe = document.getElementById('probe');
+	if (probe instanceof HTMLIFrameElement && source === probe.contentWindow) location.reload();
+}
+
 /**
  * Loads the file again. A failed reload would replace the page by the browser's error for good, so
- * a page from a web server fetches its data instead. A browser forbids that for a local file.
+ * a page from a web server fetches its data instead.
  */
 async function refresh(timeoutMs: number): Promise<void> {
-	if (location.protocol === 'file:') return location.reload();
+	if (location.protocol === 'file:') return reloadIfFileExists();
 	try {
 		const signal = AbortSignal.timeout(timeoutMs);
 		const html = await (await fetch(location.href, { cache: 'no-cache', signal })).text();
@@ -94,33 +109,40 @@ function onKeyDown(event: KeyboardEvent): void {
 		const host = key === 'Enter' && page.cloud && bestMatch(page.cloud);
 		if (!host) return;
 		openerId = search.id;
-		location.hash = linkToHost(host.id);
+		location.hash = linkToHost(host);
 	} else if (key === 'Escape' && selectedHostId() !== null) location.hash = linkToNoHost;
 	else if (key === '/') search.focus();
 	else if (!byId('racks').contains(target) || !focusNeighbour(target, key)) return;
 	event.preventDefault();
 }
 
-search.value = view.query;
-search.oninput = () => {
-	view.query = search.value;
-	draw();
-};
-// The browser would restore the position before the script has drawn anything.
-history.scrollRestoration = 'manual';
-show(page);
-if (view.position?.url === location.href) {
-	focusOn(view.position.focus, { preventScroll: true });
-	window.scrollTo(0, view.position.scrollY);
-} else if (selectedHostId() !== null) byId('host').scrollIntoView({ block: 'nearest' });
+function start(): void {
+	search.value = view.query;
+	search.oninput = () => {
+		view.query = search.value;
+		draw();
+	};
+	// The browser would restore the position before the script has drawn anything.
+	history.scrollRestoration = 'manual';
+	show(page);
+	if (view.position?.url === location.href) {
+		focusOn(view.position.focus, { preventScroll: true });
+		window.scrollTo(0, view.position.scrollY);
+	} else if (selectedHostId() !== null) byId('host').scrollIntoView({ block: 'nearest' });
 
-window.addEventListener('click', onClick);
-window.addEventListener('keydown', onKeyDown);
-window.addEventListener('hashchange', onSelectionChange);
-window.addEventListener('resize', draw);
-window.addEventListener('pagehide', saveView);
-window.setInterval(drawAge, 1000);
-if (page.refreshSeconds !== null) {
-	const intervalMs = page.refreshSeconds * 1000;
-	window.setInterval(() => void refresh(intervalMs * 3), intervalMs);
+	window.addEventListener('message', onMessage);
+	window.addEventListener('click', onClick);
+	window.addEventListener('keydown', onKeyDown);
+	window.addEventListener('hashchange', onSelectionChange);
+	window.addEventListener('resize', draw);
+	window.addEventListener('pagehide', saveView);
+	window.setInterval(drawAge, 1000);
+	if (page.refreshSeconds !== null) {
+		const intervalMs = page.refreshSeconds * 1000;
+		window.setInterval(() => void refresh(intervalMs * 3), intervalMs);
+	}
 }
+
+if (location.search === probeQuery && window.parent !== window)
+	window.parent.postMessage('loaded', '*');
+else start();

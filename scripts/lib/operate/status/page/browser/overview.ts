@@ -10,14 +10,20 @@ import { linkToHost } from './view.ts';
 /** So many are shown before the reader asks for all. */
 const maxShown = { problems: 12, hostsOfProblem: 12, vms: 6, outages: 6 };
 
-export const levelOf = ({ problems }: PageCloud) => levels[problems[0]?.level ?? 0];
+/** VMs can be down before any finding says so, and the page must not say "OK" then. */
+export function levelOf({ problems: [worst], vmCount }: PageCloud) {
+	if (worst) return levels[worst.level];
+	if (vmCount.down > 0) return { ...levels[1], word: 'VMS DOWN' };
+	return vmCount.unconfirmed > 0 ? { ...levels[1], word: 'UNCONFIRMED' } : levels[0];
+}
 
 /** `place` makes the id unique, by which the link keeps the focus across an update. */
 const hostLink = (place: string, host: string): HTMLElement =>
 	element('a', { id: `${place}/${host}`, href: linkToHost(host) }, shortName(host));
 
 function drawHeader(cloud: PageCloud): void {
-	const { headline, readAt, readBy, problems, downVms, vmGaps } = cloud;
+	const { headline, readAt, readBy, problems, vmCount, vmGaps } = cloud;
+	const { down, unconfirmed } = vmCount;
 	const { kind, symbol, word } = levelOf(cloud);
 	const figure = (count: number | string, singular: string, plural: string) =>
 		element(
@@ -27,8 +33,7 @@ function drawHeader(cloud: PageCloud): void {
 			count === 1 ? singular : plural,
 		);
 	// A list with gaps must not look like an all-clear.
-	const vmCount =
-		vmGaps.length === 0 ? downVms.length : downVms.length > 0 ? `${downVms.length}+` : '?';
+	const downText = vmGaps.length === 0 ? down : down > 0 ? `${down}+` : '?';
 	const countAt = (level: number) => problems.filter((problem) => problem.level === level).length;
 	byId('verdict').className = kind;
 	fillIfChanged('verdict', element('b', { ariaHidden: 'true' }, symbol), word);
@@ -36,7 +41,8 @@ function drawHeader(cloud: PageCloud): void {
 	fillIfChanged('origin', `Read by ${readBy} at ${timeText(readAt)}.`);
 	fillIfChanged(
 		'tally',
-		figure(vmCount, 'VM down', 'VMs down'),
+		down === 0 && unconfirmed > 0 ? '' : figure(downText, 'VM down', 'VMs down'),
+		unconfirmed > 0 ? figure(unconfirmed, 'VM may be down', 'VMs may be down') : '',
 		figure(countAt(2), 'critical', 'critical'),
 		figure(countAt(1), 'warning', 'warnings'),
 	);
@@ -60,8 +66,11 @@ function drawProblems({ problems }: PageCloud): void {
 
 export function vmTable(id: string, vms: readonly PageVm[]): Content {
 	const [shown, showAll] = shortened(id, vms, maxShown.vms);
-	const rows = shown.map(({ id: uuid, name, host, downFor, why }) => [
-		element('b', { title: uuid }, name),
+	const rows = shown.map(({ id: uuid, name, project, host, downFor, why }) => [
+		[
+			element('b', { title: uuid }, name),
+			project === '-' ? '' : element('small', { className: 'project' }, `project ${project}`),
+		],
 		hostLink(`${id}/${uuid}`, host),
 		downFor,
 		why,
@@ -69,11 +78,14 @@ export function vmTable(id: string, vms: readonly PageVm[]): Content {
 	return [table(['VM', 'host', 'down for', 'why'], rows), showAll];
 }
 
-function drawVms({ downVms, vmGaps }: PageCloud): void {
+const vmsHeading = ({ down, unconfirmed }: PageCloud['vmCount']): string =>
+	unconfirmed === 0 ? 'VMs that are down' : `VMs that ${down > 0 ? 'are or ' : ''}may be down`;
+
+function drawVms({ downVms, vmCount, vmGaps }: PageCloud): void {
 	byId('vms').hidden = downVms.length + vmGaps.length === 0;
 	fillIfChanged(
 		'vms',
-		element('h2', {}, 'VMs that are down'),
+		element('h2', {}, vmsHeading(vmCount)),
 		vmGaps.map((gap) => element('p', {}, gap)),
 		downVms.length > 0 ? vmTable('all-vms', downVms) : '',
 	);

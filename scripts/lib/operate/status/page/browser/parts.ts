@@ -46,11 +46,15 @@ export function table(head: readonly string[], rows: readonly (readonly Content[
 	);
 }
 
-/** Marks the command in a text, so that one click selects it. */
-function withCommand(text: string, command: string | null): Content {
-	const at = command ? text.lastIndexOf(command) : -1;
-	if (!command || at < 0) return text;
-	return [text.slice(0, at), element('code', {}, command), text.slice(at + command.length)];
+/** A finding has no `fix` if its command is too dangerous for a program to run, or if it has several. */
+const commandPattern = /(?<=\brun: )(.+?)(?=\. [A-Z]|$)/;
+
+/** Marks the commands in a text, so that one click selects each. */
+function withCommand(text: string, fix: string | null): Content {
+	const at = fix ? text.lastIndexOf(fix) : -1;
+	if (fix && at >= 0)
+		return [text.slice(0, at), element('code', {}, fix), text.slice(at + fix.length)];
+	return text.split(commandPattern).map((part, i) => (i % 2 ? element('code', {}, part) : part));
 }
 
 export const levels = {

@@ -38,6 +38,23 @@ const maxHostsInColumn = 20;
 
 export const hostsOf = ({ racks }: PageCloud): PageHost[] => racks.flatMap(({ hosts }) => hosts);
 
+/** Finds a host by its id, or by the short name that the page shows, unless several have that. */
+function findByName<T>(
+	items: readonly T[],
+	idOf: (item: T) => string,
+	typed: string,
+): T | undefined {
+	const name = typed.toLowerCase();
+	const namesakes = items.filter((item) => shortName(idOf(item)) === name);
+	return items.find((item) => idOf(item) === name) ?? (namesakes[1] ? undefined : namesakes[0]);
+}
+
+export const findHost = (cloud: PageCloud, name: string): PageHost | undefined =>
+	findByName(hostsOf(cloud), ({ id }) => id, name);
+
+export const findController = ({ controllers }: PageCloud, name: string): PageTile | undefined =>
+	findByName(controllers, (controller) => controller.name, name);
+
 /** A reason that leaves a healthy host unprotected usually applies to all, and singles out no rack. */
 const isInTrouble = ({ kind }: PageHost): boolean =>
 	!['healthy', 'observed', 'unprotected'].includes(kind);
@@ -48,7 +65,10 @@ const healthsText = ({ healths }: PageTile, { networks }: PageCloud): string =>
 /** Returns the racks with only the hosts that match the search, by their name or by a down VM. */
 function matchingRacks({ racks, downVms }: PageCloud): readonly PageRack[] {
 	const query = view.query.trim().toLowerCase();
-	const vms = downVms.filter(({ id, name }) => id === query || name.toLowerCase().includes(query));
+	const vms = downVms.filter(
+		({ id, name, project }) =>
+			id === query || project === query || name.toLowerCase().includes(query),
+	);
 	const hostsOfVms = new Set(vms.map(({ host }) => host));
 	const matches = ({ id }: PageHost) => id.includes(query) || hostsOfVms.has(id);
 	return racks
@@ -56,10 +76,15 @@ function matchingRacks({ racks, downVms }: PageCloud): readonly PageRack[] {
 		.filter(({ hosts }) => hosts.length > 0);
 }
 
-/** Returns the host that Enter selects in the search field. */
-export function bestMatch(cloud: PageCloud): PageHost | undefined {
-	const hosts = matchingRacks(cloud).flatMap((rack) => rack.hosts);
-	return hosts.find(({ id }) => shortName(id) === view.query.trim().toLowerCase()) ?? hosts[0];
+const matchingControllers = ({ controllers }: PageCloud): PageTile[] =>
+	controllers.filter(({ name }) => name.includes(view.query.trim().toLowerCase()));
+
+/** Returns the id of the host or controller that Enter selects in the search field. */
+export function bestMatch(cloud: PageCloud): string | undefined {
+	const query = view.query.trim();
+	const [first] = matchingRacks(cloud).flatMap((rack) => rack.hosts);
+	const named = findHost(cloud, query)?.id ?? findController(cloud, query)?.name;
+	return named ?? first?.id ?? matchingControllers(cloud)[0]?.name;
 }
 
 function worstHosts(racks: readonly PageRack[]): PageRack[] {
@@ -91,7 +116,7 @@ export function drawRacks(cloud: PageCloud): void {
 	const max = container.clientWidth < 500 ? maxNamedTilesOnPhone : maxNamedTiles;
 	const isDense = hosts.length > max;
 	const named = isDense ? worstHosts(racks) : racks;
-	const selected = selectedHostId();
+	const selected = findHost(cloud, selectedHostId() ?? '')?.id;
 	// Tab reaches one tile, and the arrow keys reach the others.
 	const tabStop = hosts.find(({ id }) => id === selected) ?? named[0]?.hosts[0] ?? hosts[0];
 	const namedHosts = new Set(named.flatMap((rack) => rack.hosts));
@@ -111,7 +136,7 @@ export function drawRacks(cloud: PageCloud): void {
 			layout,
 			rack.hosts.map((host) => tile(host, layout)),
 		);
-	const controllers = cloud.controllers.map((controller) => {
+	const controllers = matchingControllers(cloud).map((controller) => {
 		const description = `controller, ${controller.label || 'working'}; ${healthsText(controller, cloud)}`;
 		return hostTile({ ...controller, description }, 'wide');
 	});
@@ -132,7 +157,7 @@ export function drawRacks(cloud: PageCloud): void {
 					racks.map((rack) => box(rack, 'dense')),
 				)
 			: '',
-		hosts.length === 0
+		hosts.length === 0 && (!view.query || controllers.length === 0)
 			? element('p', {}, view.query ? 'Nothing matches.' : 'No host is monitored.')
 			: '',
 	);
