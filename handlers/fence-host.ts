@@ -2,7 +2,7 @@
 
 /**
  * Runs one round of fencing that `aggregate-hosts` or `checks/pipeline` has committed to KV. They
- * start it, and pass the round on stdin. It does nothing unless KV has that round as the host's
+ * start it, and pass the round on stdin. It switches nothing unless KV has that round as the host's
  * current one.
  */
 

@@ -67,7 +67,11 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 	const isObserved = !isHealthy(host) && holds.some(({ gate }) => gate === 'mode');
 	if (isObserved) implied.push('mode');
 	if (hold.kind === 'left' && host.sendsHeartbeats) implied.push('heartbeat');
-	const others = holds.filter((other) => other !== hold && !implied.includes(other.gate));
+	// Whoever has announced the work expects the host to be down. `explain` lists all holds.
+	const isAnnounced = ['maintenance', 'paused', 'drained'].includes(hold.gate);
+	const others = holds.filter(
+		(other) => !isAnnounced && other !== hold && !implied.includes(other.gate),
+	);
 	const lost = Object.keys(host.only ?? {});
 	const evidence = sentences(
 		lost.length > 1 && `It has lost ${networksText(lost)}`,

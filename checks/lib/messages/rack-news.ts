@@ -14,6 +14,8 @@ export interface UnreturnedHost {
 	readonly isDown: boolean;
 	/** It is down without a proof, so it may still run the old copies of its VMs. */
 	readonly isUnfenced: boolean;
+	/** It is up, but not on all networks. */
+	readonly lacksNetwork: boolean;
 }
 
 export interface ReturnFacts {
@@ -58,12 +60,19 @@ export function withReturnStep(
 	const warning = unreturned.some(({ isUnfenced }) => isUnfenced)
 		? 'make sure that each evacuated host is off before you repair its links, or its VMs run twice. Then, '
 		: '';
-	const condition = isAnyDown
+	const degraded = unreturned.flatMap(({ name, lacksNetwork }) => (lacksNetwork ? name : []));
+	const needsRepair = isAnyDown || degraded.length > 0;
+	const condition = needsRepair
 		? `once the hosts are repaired${hasFencing ? '' : ' and up'}`
 		: 'if the hosts are fit to run VMs';
+	const notes = sentences(
+		`Still out of service: ${countText(names.length, 'host')}.`,
+		degraded.length > 0 && `Not up on all networks: ${groupNamesText(degraded.toSorted())}.`,
+		returnsHosts && !needsRepair && autoReturnText('each'),
+	);
 	return {
 		fix,
-		text: `${text} Still out of service: ${countText(names.length, 'host')}.${returnsHosts && !isAnyDown ? ` ${autoReturnText('each')}` : ''} Next: ${warning}${condition}, run: ${fix}`,
+		text: `${text} ${notes} Next: ${warning}${condition}, run: ${fix}`,
 	};
 }
 

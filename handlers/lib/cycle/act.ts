@@ -12,7 +12,8 @@
 import { liftBlock } from '../act/fencing/block.ts';
 import { type StartResult, startFencingRound } from '../act/fencing/fence.ts';
 import { startForceDown } from '../act/fencing/force-down.ts';
-import { recordEarlyReturn, startRefenceRound } from '../act/fencing/refence.ts';
+import { recordEarlyReturn } from '../act/fencing/record-return.ts';
+import { startRefenceRound } from '../act/fencing/refence.ts';
 import { storeNotices } from '../act/fencing/storm-notice.ts';
 import { closeIncident, notifyHostStarted, recordHeldOutage } from '../act/notify/close.ts';
 import { lookUpNotifications, notify } from '../act/notify/notify.ts';

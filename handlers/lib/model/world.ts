@@ -28,7 +28,7 @@ import type { Verdict } from './matrix.ts';
 import type { ComputeServices, MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
 import type { SharedFacts } from './shared-facts.ts';
-import { snapshotLists } from './snapshot.ts';
+import { addressIn, emptySnapshot, snapshotLists } from './snapshot.ts';
 import { noStormHoldEnds, type StormHoldEnds } from './storm-hold-end.ts';
 import { timersMs } from './timers.ts';
 import type { HostState, View } from './view.ts';
@@ -307,3 +307,12 @@ export function hostsInKv(stored: Stored): ReadonlySet<string> {
 	const withOwnKey = [incidents, maintenance, recover].flatMap((byHost) => Object.keys(byHost));
 	return new Set([...inSnapshots, ...inViews, ...withOwnKey]);
 }
+
+/** Returns the networks on which the host is not known to be up. It is fit for VMs only without any. */
+export const missingNetworksOf = ({ host, vector }: HostFacts, { snapshots }: World): string[] =>
+	Object.keys(vector).filter(
+		// `forget --network` removes a host from that network's snapshot.
+		(network) =>
+			vector[network] !== 'up' &&
+			addressIn(snapshots[network] ?? emptySnapshot, host) !== undefined,
+	);

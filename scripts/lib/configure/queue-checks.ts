@@ -8,6 +8,7 @@ import { rekeyByHost } from '#core/model/host-match.ts';
 import { hostIdOf } from '#core/model/names.ts';
 import type { ComputeService } from '#core/model/openstack.ts';
 import type { Config } from '#core/schema/files/config.ts';
+import { hostsWithUnseenQueues } from '#core/vms/decide/dead-queues.ts';
 import { type CheckResult, emptyResult } from './preflight.ts';
 
 export async function checkQueues(
@@ -30,9 +31,7 @@ export async function checkQueues(
 		hub?.ok ? [...hub.nodes].flatMap(([host, { health }]) => (health === 'up' ? host : [])) : [],
 	);
 	const byHost = rekeyByHost(new Map(services.map((one) => [hostIdOf(one.host), one])), up);
-	const unseen = [...byHost].flatMap(([host, { host: name, isUp }]) =>
-		isUp && up.has(host) && !listed.names.has(name) ? name : [],
-	);
+	const unseen = hostsWithUnseenQueues(listed.names, byHost, (host) => up.has(host));
 	return {
 		passed: [`RabbitMQ: reachable, the queues of ${countText(listed.names.size, 'host')}`],
 		findings: queueFindings({ listError: null, unseen, undeleted }),

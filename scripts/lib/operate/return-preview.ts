@@ -2,13 +2,13 @@
 
 import { InputError } from '#core/base/errors.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { nameListText } from '#core/messages/text.ts';
+import { nameListText, networksText } from '#core/messages/text.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
-import type { World } from '#core/model/world.ts';
+import { missingNetworksOf, type World } from '#core/model/world.ts';
 import type { Result } from '../cli/command.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { type PowerStep, takePowerStep } from './return-power.ts';
-import { keptQueueWarning } from './return-queue.ts';
+import { isAcceptedByYes, keptQueueWarning } from './return-queue.ts';
 
 const stepTexts: Readonly<Record<PowerStep['kind'], string>> = {
 	needless: 'is up, and would be returned to service if Nova and Masakari allow that.',
@@ -31,13 +31,16 @@ export async function previewReturn(
 		if (powersOn)
 			return takePowerStep(host, world, operator, {
 				mayPowerCycle: false,
-				mayKeep: ({ hasFailed }) => yes && !hasFailed,
+				mayKeep: (queue) => isAcceptedByYes(queue, { yes }),
 				isDryRun: true,
 				starting: new Map(),
 			});
-		return evaluateHost(host, world).verdict === 'none'
-			? { kind: 'needless' }
-			: { kind: 'refuse', why: 'it is not back.' };
+		const facts = evaluateHost(host, world);
+		if (facts.verdict !== 'none') return { kind: 'refuse', why: 'it is not back.' };
+		const missing = missingNetworksOf(facts, world);
+		return missing.length > 0
+			? { kind: 'wait', why: `it is not up on ${networksText(missing)}.` }
+			: { kind: 'needless' };
 	};
 	const steps = await mapWithLimit(hosts, maxParallelRequests, async (host) => ({
 		host,

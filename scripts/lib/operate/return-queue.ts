@@ -2,6 +2,7 @@
 
 import { deleteQueuesText } from '#checks/messages/queues.ts';
 import { publishedUnseenHosts } from '#checks/report/findings/vms/queue-findings.ts';
+import { type HostmonitorError, InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { countOldCopies } from '#core/decide/incident/evacuations.ts';
@@ -10,10 +11,12 @@ import { nameListText } from '#core/messages/text.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/nova.ts';
-import { hostsWithUnseenQueues } from '#core/vms/decide/dead-queues.ts';
+import { storedHostsWithUnseenQueues } from '#core/vms/decide/dead-queues.ts';
 import { recordsOfService } from '#core/vms/decide/old-copies.ts';
 import { deleteQueues } from '#core/vms/track/delete-queues.ts';
+import type { Call } from '../cli/command.ts';
 import type { OperatorContext } from '../cli/operator.ts';
+import { printToStdout } from '../cli/terminal.ts';
 
 /** Why a host may still have its queue. `hasFailed`: the configuration promises the deletion. */
 export interface KeptQueue {
@@ -45,6 +48,25 @@ async function readIsReportedOrEvacuated(
 	return countOldCopies(recordsOfService(records.value, service.value ?? undefined, stored)) > 0;
 }
 
+/** Returns why a deletion may only seem to work, or `unknown` if Nova does not answer. */
+async function readDoubtAboutLogin(
+	world: World,
+	rabbitmq: NonNullable<OperatorContext['rabbitmq']>,
+	nova: OperatorContext['nova'],
+) {
+	const listed = await rabbitmq.readQueueHosts();
+	if (!listed.ok) return { cause: `the queues cannot be listed (${listed.error})` };
+	const services = nova && (await readServices(nova, world));
+	if (services?.ok === false) return 'unknown' as const;
+	const unseenBefore = publishedUnseenHosts(world.stored, Object.keys(world.stored.views));
+	const unseen = storedHostsWithUnseenQueues(listed.names, unseenBefore, { ...world, services });
+	const cause = `hostmonitor's login does not see the queues of ${nameListText(unseen)}`;
+	return unseen.length > 0 ? { cause } : null;
+}
+
+/** That is the same for all hosts, so it is read once for each observation. */
+const doubtsByWorld = new WeakMap<World, ReturnType<typeof readDoubtAboutLogin>>();
+
 /**
  * Returns null if the host has no queue that could do harm, and `unknown` if Nova has to be asked again.
  * A dry run only tests the login.
@@ -65,13 +87,48 @@ export async function deleteQueueBeforeBoot(
 	const failed = (cause: string) => ({ name, cause, hasFailed: true });
 	const error = !isDryRun && (await deleteQueues([name], { rabbitmq, log })).get(name);
 	if (error) return failed(`its deletion has failed (${error})`);
-	const listed = await rabbitmq.readQueueHosts();
-	if (!listed.ok) return failed(`the queues cannot be listed (${listed.error})`);
-	const services = nova && (await readServices(nova, world));
-	if (services?.ok === false) return 'unknown';
-	const unseenBefore = publishedUnseenHosts(world.stored, Object.keys(world.stored.views));
-	const unseen = hostsWithUnseenQueues(listed.names, unseenBefore, { ...world, services });
-	return unseen.length > 0
-		? failed(`hostmonitor's login does not see the queues of ${nameListText(unseen)}`)
-		: null;
+	const doubt = doubtsByWorld.get(world) ?? readDoubtAboutLogin(world, rabbitmq, nova);
+	doubtsByWorld.set(world, doubt);
+	const found = await doubt;
+	return found === 'unknown' || found === null ? found : failed(found.cause);
+}
+
+/** `--yes` does not cover a deletion which should have worked. */
+export const isAcceptedByYes = (
+	{ hasFailed }: KeptQueue,
+	{ yes }: { readonly yes: boolean },
+): boolean => yes && !hasFailed;
+
+/** What `return` records of a host about its queue. */
+export interface QueueQuestion {
+	readonly host: string;
+	/** The operator has added `--yes`. */
+	readonly yes: boolean;
+	/** Why it may still have its queue, while the operator is to be asked. Then their answer. */
+	queue?: KeptQueue | 'accepted';
+	/** Why the command has given the host up. */
+	error?: HostmonitorError;
+}
+
+/** Asks once for all hosts that may still have their queues. Without consent, the command gives them up. */
+export async function askAboutQueues(
+	all: readonly QueueQuestion[],
+	{ screen, printProgress = printToStdout }: Call,
+): Promise<void> {
+	const kept = all.flatMap((progress) =>
+		typeof progress.queue === 'object' ? { progress, queue: progress.queue } : [],
+	);
+	const [first] = kept;
+	if (!first) return;
+	if (screen?.confirm) printProgress(`${first.progress.host}: ${keptQueueWarning(first.queue)}`);
+	const names = kept.map(({ progress }) => progress.host).join(', ');
+	const hasAgreed = await screen?.confirm?.(`Have you deleted the queues of ${names}? [y/N] `);
+	for (const { progress, queue } of kept) {
+		const again = queue.hasFailed ? 'at a terminal, where it asks' : 'with --yes';
+		if (hasAgreed) progress.queue = 'accepted';
+		else
+			progress.error = new InputError(
+				`${progress.host} is not started: ${keptQueueWarning(queue)} Then run this command again ${again}.`,
+			);
+	}
 }

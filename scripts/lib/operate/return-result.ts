@@ -4,7 +4,8 @@ import { sentences } from '#checks/messages/parts.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
 import type { ReturnedHost } from '#core/act/return/return-host.ts';
 import { plan } from '#core/decide/plan.ts';
-import { fixes } from '#core/messages/text.ts';
+import { fixes, vmNamesText } from '#core/messages/text.ts';
+import { allStrayGuests } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
 
 /** `world` was observed before the return, which has changed the host to `listed`. */
@@ -21,10 +22,15 @@ export function returnedText(host: string, { host: listed }: ReturnedHost, world
 	);
 	const needsReserved =
 		!!recoveryMethod && (!hasReserved || unprotected?.code === 'no-reserved-host');
+	const strays = [...allStrayGuests(world.stored).values()].filter(({ guest }) =>
+		guest.hosts.includes(name),
+	);
 	return sentences(
 		unprotected
 			? `${host} is in service: it gets VMs again, but is not protected. ${unprotected.summary}. ${unprotected.outlook}`
 			: `${host} is in service: it gets VMs again, and can be evacuated if it fails.`,
+		strays.length > 0 &&
+			`But it may run a second guest of ${vmNamesText(strays.map(({ guest }) => guest.name))}. For the step, run: ${fixes.explain({ name: strays[0]?.source ?? name })}`,
 		needsReserved &&
 			`To make it the segment's reserved host while it is empty, run: ${fixes.disableInNova({ names: [name] })} && ${fixes.reserve({ segment, name })}`,
 	);

@@ -86,10 +86,10 @@ export function openNovaApi(
 				nova.onListing(controller);
 				return isListed(host) ? nova.vmsOn(host).map(describeVm) : [];
 			}),
-		readEvacuatedHosts: () =>
+		readEvacuatedHosts: (wanted = 'done') =>
 			read(() => {
 				const done = nova.evacuations.filter(
-					({ from, status }) => status === 'done' && !nova.hostsInDownCell.has(from),
+					({ from, status }) => status === wanted && !nova.hostsInDownCell.has(from),
 				);
 				done.sort((a, b) => a.updatedAt - b.updatedAt);
 				return new Map(done.map(({ from, updatedAt }) => [from, msOf(updatedAt)]));

@@ -29,6 +29,7 @@ test('VMs on a host without its tenant network page, and are recovered only with
 	}
 	await wait(400);
 	assert.equal(recoveries(), 1);
+	await wait(200);
 	assert.ok(events.some(({ text }) => text.endsWith('--enable n02 nova-compute')));
 });
 

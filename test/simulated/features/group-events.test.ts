@@ -203,7 +203,7 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 		'a rack loses its tenant network',
 		[
 			[1800, rackWithoutTenant],
-			[20, {}],
+			[330, {}],
 		],
 		[page, allClear],
 	],
@@ -212,7 +212,7 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 		'a host loses its tenant network',
 		[
 			[1800, { n1: withoutTenant }],
-			[40, {}],
+			[330, {}],
 		],
 		['warning host-waits n1', 'info host-back n1'],
 	],

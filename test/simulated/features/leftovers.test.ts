@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { forget } from '#cli/operate/forget.ts';
 import { returnHost } from '#cli/operate/return.ts';
+import type { Cloud } from '#cli/simulator/cloud.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { startCloud } from './operated-cloud.ts';
@@ -159,23 +160,34 @@ test('a host that is reinstalled after its evacuation causes no alert, and its f
 	assert.deepEqual([vm.copies.size, pages()], [1, []]);
 });
 
-const reinstallations: Readonly<
-	Record<string, (story: Awaited<ReturnType<typeof afterEvacuation>>) => unknown>
-> = {
-	'without forget': () => {},
-	'before hostmonitor was installed': async ({ cloud: { kv, nova }, boot }) => {
-		await boot(1200);
-		assert.ok(nova.awaitsCleanUp('n01'));
+test('a host that was reinstalled without forget causes no alert', async () => {
+	const story = await afterEvacuation();
+	story.cloud.nova.deleteService('n01');
+	await story.boot(600);
+	assert.deepEqual(story.pages(), []);
+});
+
+const lostNotes: Readonly<Record<string, (kv: Cloud['kv']) => void>> = {
+	'is lost': (kv) => {
 		for (const { Key, ModifyIndex } of kv.readAll().entries) kv.deleteCas(Key, ModifyIndex);
 	},
+	'names no service': (kv) => {
+		const { Key, ModifyIndex } = kv.read('evacuated/n01/') ?? assert.fail();
+		kv.putCas(Key, JSON.stringify({ version: 1, until: 4e12 }), ModifyIndex);
+	},
 };
-for (const [what, happen] of Object.entries(reinstallations))
-	test(`a host that was reinstalled ${what} causes no alert`, async () => {
-		const story = await afterEvacuation();
-		story.cloud.nova.deleteService('n01');
-		await happen(story);
-		await story.boot(600);
-		assert.deepEqual(story.pages(), []);
+for (const [what, happen] of Object.entries(lostNotes))
+	test(`if the note on an evacuation ${what}, a reinstalled host pages, until its nova-compute restarts`, async () => {
+		const { cloud, boot, run, wait, until, pages, events } = await afterEvacuation();
+		cloud.nova.deleteService('n01');
+		await boot(1200);
+		await run(returnHost, 'n01');
+		happen(cloud.kv);
+		await until(() => pages().length > 0);
+		assert.match(pages()[0]?.text ?? '', /Otherwise restart its nova-compute/);
+		cloud.nova.startCompute('n01');
+		await wait(900);
+		assert.deepEqual([pages().length, events.at(-1)?.level], [1, 'info']);
 	});
 
 test('a forgotten host that boots causes no alert before its nova-compute has had time to start', async () => {

@@ -108,11 +108,17 @@ for (const [method, reserves] of [
 		assert.deepEqual(pages(), []);
 	});
 
-test('a failed evacuation names the segment that has no reserved host', async () => {
-	const { cloud, until, pages } = await withReserve('reserved_host', [], []);
-	cloud.machine('n01').fail('hung', 20);
-	await until(() => pages().length > 0);
-	assert.match(pages()[0]?.text ?? '', /segment az1: no reserved host is left/);
+test('a dead reserved host that Masakari has used gets no all-clear, and is not said to be disabled', async () => {
+	const { cloud, run, until, wait, eventsOf, flagsOf } = await withReserve('rh_priority');
+	cloud.machine('n04').enter('hung');
+	await until(() => eventsOf('no-reserved-host').length === 1);
+	cloud.nova.editService('n04', { isEnabled: true, disabledReason: null });
+	cloud.masakari.setReserved('n04', { isOn: false });
+	await wait(900);
+	assert.deepEqual([flagsOf('n04').isEnabled, eventsOf('no-reserved-host').length], [true, 1]);
+	assert.doesNotMatch((await run(status, '--all')).text, /has disabled/);
+	cloud.machine('n04').enter('booting');
+	await until(() => eventsOf('no-reserved-host')[1]?.level === 'info');
 });
 
 test('a reserved host that is down stays in status while Nova does not answer', async () => {

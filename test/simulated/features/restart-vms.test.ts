@@ -284,6 +284,6 @@ test('an engine that is restarted during its last moves causes an all-clear that
 	await until(() => events[0]);
 	assert.match(
 		events[0]?.text ?? '',
-		/has been evacuated: 2 of 2 .* Left locked by Masakari: vm\d, vm\d\./,
+		/its running VMs moved: 2 of 2 .* Left locked by Masakari: vm\d, vm\d\./,
 	);
 });

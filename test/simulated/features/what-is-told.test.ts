@@ -84,6 +84,32 @@ test('one host of a group gets the promised alert once evacuate_vms has to stop 
 	assert.match(added[0]?.text ?? '', /without you/);
 });
 
+for (const fault of ['off', 'hung'] as const)
+	test(`three hosts that are ${fault}, and whose retries fail minutes apart, share one page and its end`, async () => {
+		const otherSettings = { storm: { at_once: 10, per_hour: 10 } };
+		const { cloud, run, wait, events, pages } = await startCloud({ hostCount: 24, otherSettings });
+		const hosts = ['n01', 'n02', 'n03'];
+		cloud.nova.fullHosts = new Set(cloud.hosts);
+		await wait(100);
+		for (const host of hosts) cloud.machine(host).enter(fault);
+		await wait(1800);
+		const statuses = hosts.map(
+			(host) => cloud.masakari.rows.find((row) => row.host === host)?.status,
+		);
+		assert.deepEqual(statuses, ['failed', 'failed', 'failed']);
+		assert.deepEqual(
+			pages().map(({ code, group }) => [code, group?.hosts]),
+			[['recovery-failed', hosts]],
+		);
+		cloud.nova.fullHosts = new Set();
+		await run(restartVms, '--all');
+		await wait(1800);
+		assert.deepEqual(
+			events.map(({ level }) => level),
+			['critical', 'info'],
+		);
+	});
+
 test('acknowledge says that it stops evacuate_vms', async () => {
 	const { run } = await withoutRoom(['n01']);
 	assert.match((await run(acknowledge, 'n01')).text, /evacuate_vms then stops trying/);

@@ -51,20 +51,17 @@ export const isSerious = (harm: Harm): boolean =>
 	!needlessOnFailedHost.includes(harm);
 
 /**
- * These verbs are a failure and a further event. The defaults hold the host until that event has come,
- * so there they are pairs, and show the open faults of those pairs.
+ * This verb is a failure and a further event. The defaults hold the host until that event has come,
+ * so there it is a pair, and shows the open faults of that pair.
  */
-const verbsOfTwoEvents: readonly VerbName[] = [
-	'power-loss-before-a-start',
-	'power-loss-before-old-gossip',
-];
+const verbOfTwoEvents: VerbName = 'power-loss-before-old-gossip';
 
 /** A fault that recurs counts as several. */
 const isSingleFault = ({ setup, steps: [step, ...others] }: Story): boolean =>
 	!!step &&
 	others.length === 0 &&
 	!step.repeats &&
-	!(setup.defaults && verbsOfTwoEvents.includes(step.do));
+	!(setup.defaults && step.do === verbOfTwoEvents);
 
 /**
  * Whether a harm fails the gate, and so cannot be an open fault. One fault must do no harm at all.
@@ -86,9 +83,6 @@ function fillsPlaces(
 
 function hasSameFaults(story: Story, known: KnownCase): boolean {
 	if (story.setup.fencing !== (known.fencing ?? story.setup.fencing)) return false;
-	// One fault alone must do no harm.
-	if (known.causes)
-		return !isSingleFault(story) && known.causes.some((verb) => verbsOf(story).includes(verb));
 	return (
 		featuresOf(story) === featuresOf(known.story) &&
 		fillsPlaces(verbsOf(story), known.verbs ?? verbsOf(known.story).map((verb) => [verb]))
@@ -103,7 +97,8 @@ export const findSameCause = <Known extends KnownCase>(
 	cases.find(
 		(known) =>
 			[known.harm, ...(known.furtherHarms ?? [])].includes(harm) &&
-			(known.text === undefined ? hasSameFaults(story, known) : text.includes(known.text)),
+			hasSameFaults(story, known) &&
+			text.includes(known.text ?? ''),
 	);
 
 /** A story that was not shrunk has features, and perhaps steps, that its harm does not need. */
@@ -112,7 +107,6 @@ export const findCauseOfUnshrunk = <Known extends KnownCase>(
 	cases: readonly Known[],
 ) =>
 	cases.find((known) => {
-		if (known.causes) return false;
 		const features = story.setup.features.filter((one) => known.story.setup.features.includes(one));
 		const simpler = { ...story, setup: { ...story.setup, features } };
 		return findSameCause({ ...violation, story: simpler }, [known]);

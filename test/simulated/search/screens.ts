@@ -6,6 +6,7 @@ import { groupFindings } from '#checks/report/status/overview.ts';
 import { powerOf, whatHappensNext } from '#cli/operate/affected.ts';
 import { type Outage, outagesIn } from '#cli/operate/outages.ts';
 import type { Plan } from '#core/decide/plan.ts';
+import { allStrayGuests } from '#core/model/stored-vm-lists.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';
 import { downVmsIn, storedHostVms } from '#core/vms/restart/down-vms.ts';
 
@@ -19,6 +20,8 @@ export interface HostOnScreens {
 	readonly next: string;
 	/** What `vms` lists of it. A VM that has moved here is on the list of its old host. */
 	readonly downVms: readonly ListedVm[];
+	/** The ids of the VMs of all hosts that `vms` names as perhaps down by a replayed stop. */
+	readonly replayedStops: readonly string[];
 	/** Its ongoing outage in `history`. */
 	readonly outage: Outage | undefined;
 }
@@ -30,6 +33,9 @@ export function screensOf(plan: Plan, all: readonly Finding[]): HostOnScreens[] 
 	if (troubled.length === 0) return [];
 	const [outages, down] = [outagesIn(world), downVmsIn(storedHostVms(world))];
 	const shownCodes = groupFindings(withHostGroups(all, plan)).map(({ first }) => first.code);
+	const replayedStops = [...allStrayGuests(world.stored)].flatMap(([id, { guest }]) =>
+		guest.action === 'stop' ? id : [],
+	);
 	return troubled.map((facts) => {
 		const { host } = facts;
 		const findings = all.filter((found) => found.host === host);
@@ -40,6 +46,7 @@ export function screensOf(plan: Plan, all: readonly Finding[]): HostOnScreens[] 
 			power: powerOf(facts, plan),
 			next: whatHappensNext(facts, plan),
 			downVms: down.flatMap(({ vm, of }) => (of.facts.host === host || vm.on === host ? vm : [])),
+			replayedStops,
 			outage: outages.find((outage) => outage.host === host && outage.end === null),
 		};
 	});

@@ -166,12 +166,14 @@ describe(`Consul ${consulVersion().join('.')}`, () => {
 		assert.equal(cluster.masakari.notifications.length, 1);
 	});
 
-	test('without a quorum a consistent read fails, and a lock outlasts the election', async () => {
+	test('without a quorum a consistent read fails, a stale one works, and a lock outlasts the election', async () => {
 		const session = { TTL: '600s', LockDelay: '0s', NodeChecks: [] };
 		const { ID } = await call<{ ID: string }>('PUT /v1/session/create', JSON.stringify(session));
 		assert.equal(await call(`PUT /v1/kv/test/lock?acquire=${ID}`), true);
 		await Promise.all([second, third].map((host) => cluster.agent(host).kill()));
 		assert.equal((await cluster.send(first, 'GET /v1/kv/test/lock?consistent')).status, 500);
+		const stale = await cluster.send(first, 'GET /v1/kv/test/lock?recurse&stale');
+		assert.equal(stale.status, 200);
 		await cluster.agent(second).start();
 		const [lock] = await until('a leader', () =>
 			call<{ Session: string }[]>('GET /v1/kv/test/lock?consistent'),

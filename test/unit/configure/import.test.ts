@@ -103,7 +103,6 @@ const outputCases: readonly (readonly [lines: string, expected: string])[] = [
 	['agent_tenant = fd00::1', '"http://[fd00::1]:8500"'],
 	['agent_tenant = "[fd00::1]:8510"', '"http://[fd00::1]:8510"'],
 	['agent_tenant = $agent_manage', 'tenant: { same_as: management }'],
-	['matrix_config_file = /gone.yaml', '\n# matrix_file: "/gone.yaml"'],
 	['Monitoring-Interval = 5', 'reads only monitoring_interval in [host]'],
 	['[api]\nuser_name = anna', ' username: "anna"'],
 	[
@@ -170,3 +169,21 @@ test('fencing and disks are left to the operator, with the two lines that give t
 	const { fencing, vm_disks } = parse(yaml.replaceAll(/^# (fencing|vm_disks):/gm, '$1:'));
 	assert.deepEqual([fencing, vm_disks], [{ mode: 'none' }, 'shared']);
 });
+
+test('a matrix whose path is that in a container is found beside the file', () => {
+	const beside = '/etc/masakarimonitors/matrix.yaml';
+	const text = `${consulSection}matrix_config_file = /in/container/matrix.yaml`;
+	const { output, error } = convertMonitorsConfig(file, text, (path) => path === beside);
+	assert.deepEqual([parse(output).matrix_file, error], [beside, undefined]);
+});
+
+for (const [ansible, key] of [
+	[false, 'matrix_file'],
+	[true, 'hostmonitor_matrix'],
+] as const)
+	test(`a matrix that is not found is an error, and stays in ${key}`, () => {
+		const text = `${consulSection}matrix_config_file = /gone.yaml`;
+		const { output, error } = convertMonitorsConfig(file, text, () => false, { ansible });
+		assert.equal(parse(output)[key], '/gone.yaml');
+		assert.match(error?.message ?? '', /\/gone\.yaml, which was not found/);
+	});

@@ -138,11 +138,15 @@ test('maintenance accepts names and patterns, prints its end once, and can be re
 		'--for',
 		'2h',
 	);
-	assert.equal(
-		output,
-		`In maintenance until 2026-11-22T14:00:00Z: ${nameListText(maintenanceIn(sandbox))}.\n` +
+	const [first, scheduling = '', ...rest] = output.split('\n');
+	assert.deepEqual(
+		[first, ...rest],
+		[
+			`In maintenance until 2026-11-22T14:00:00Z: ${nameListText(maintenanceIn(sandbox))}.`,
 			"To end it, run: hostmonitor maintenance --clear N1 'w00?'",
+		],
 	);
+	assert.match(scheduling, /^Nova may still send VMs to n1, w001/);
 	assert.equal(maintenanceIn(sandbox).length, 10);
 	assert.equal(storedIn(sandbox).maintenance['n1']?.value.why, 'new switch');
 	await runOperatorCommand(sandbox, 'maintenance', '--clear', 'w*');

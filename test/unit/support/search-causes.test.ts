@@ -49,11 +49,13 @@ test('an open fault covers sibling verbs only as far as it names them', () => {
 	assert.equal(covers(storyOf(['crash', 'pause'], 'none')), false);
 });
 
-test('an open fault with a text covers any story whose violation has that text', () => {
+test('an open fault with a text covers only its own verbs with that text', () => {
 	const { story, harm } = readOpenCases()[0] ?? assert.fail();
-	const known = { harm, story: { ...story, steps: [] }, text: 'no probe' };
+	const known = { harm, story, text: 'no probe' };
 	assert.equal(findSameCause({ harm, story, text: 'Cause: no probe.' }, [known]), known);
 	assert.equal(findSameCause({ harm, story, text: 'Cause: no leader.' }, [known]), undefined);
+	const other = { ...story, steps: story.steps.slice(1) };
+	assert.equal(findSameCause({ harm, story: other, text: 'Cause: no probe.' }, [known]), undefined);
 });
 
 for (const [harm, verbs, expected] of [

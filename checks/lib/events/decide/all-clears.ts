@@ -8,6 +8,8 @@
 import { eventMessages } from '../../messages/events.ts';
 import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
 import { isAboutOldCopies } from '../../model/finding-traits.ts';
+import { isAboutArrivals } from './arrival-triggers.ts';
+import { mayFlap } from './flapping-links.ts';
 import { allClearOfHost } from './good-news.ts';
 import { groupAllClear, hostsOfTrigger } from './group-events.ts';
 import { type EventObservation, hostsToJudge, progressOf } from './observation.ts';
@@ -45,6 +47,7 @@ function allClearOf(
 	record: QueuedEvent,
 	hasLapsed: boolean,
 	observation: EventObservation,
+	now: number,
 ): EventTrigger | null {
 	const { host, group, code, at } = record;
 	const observed = hostsToJudge(record, observation);
@@ -52,18 +55,20 @@ function allClearOf(
 	const hasAlarm = observation.triggers.some(
 		(trigger) => trigger.level !== 'info' && hostsOfTrigger(trigger).some((h) => hosts.includes(h)),
 	);
-	if (!observed || hasAlarm) return null;
+	if (!observed || hasAlarm || mayFlap(record, now)) return null;
 	if (host === null) return groupAllClear(group?.ends ?? record.id, code, hosts, observed);
 	const [summary, progress] = [observed.summaryOf(host), progressOf(host, code, observed)];
 	const back = allClearOfHost(host, at, code, observed);
 	if (progress === 'removed') return { ...back, ...eventMessages.hostRemoved(host) };
+	if (isAboutArrivals(record) && summary.isInMaintenance) return null;
 	// No `host-recovered` has followed: it came before the alarm, or the VMs were deleted or migrated. A host
 	// with old copies may only be cut off again.
 	const hasNoVms = summary.isFailed && summary.isEmpty && !summary.hasAlarm;
 	const isOver = progress === 'evacuated' || (hasNoVms && record.level === 'critical');
 	if (hasLapsed && isOver && !isAboutOldCopies(code))
 		return { ...back, kind: 'host-recovered', ...eventMessages.hostIsEmpty(host) };
-	return summary.isHealthy && !summary.hasAlarm && progress !== 'unsettled' ? back : null;
+	if (!summary.isHealthy || summary.hasAlarm || progress === 'unsettled') return null;
+	return isAboutArrivals(record) ? { ...back, ...eventMessages.maintenanceEnded(host) } : back;
 }
 
 /**
@@ -95,6 +100,6 @@ export function decideAllClears(
 		.slice(-maxRecords);
 	const allClears = newest([...records, ...after.filter(needsAllClear).map(recordOf)])
 		.filter((record) => newsAbout(record).length === 0)
-		.flatMap((record) => allClearOf(record, records.includes(record), observation) ?? []);
+		.flatMap((record) => allClearOf(record, records.includes(record), observation, now) ?? []);
 	return { records, allClears };
 }

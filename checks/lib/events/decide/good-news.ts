@@ -62,9 +62,10 @@ function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): Even
 	if (stage.reason === 'after-failure' && mayStopMovedVm(list, world.now)) return [];
 	const found = finding('host-reported', levels.warning, { name, uuid, status: 'finished', vms });
 	const recovery = withRefences(host, incident, stored);
-	const wasMigrated = !!list && list.at <= opened_at && movedVmsOf(list).length > 0 && !list.moves;
+	const isUnrecorded = !!list && list.at <= opened_at && movedVmsOf(list).length > 0 && !list.moves;
 	const wording = recoveredWording(recovery, {
-		wasMigrated,
+		isUnrecorded,
+		lacksNetwork: cycle.hosts.summaryOf(host).lacksNetwork,
 		deletesQueues: world.settings.deletesQueues === true,
 	});
 	const harm = sentences(
@@ -129,6 +130,8 @@ function backTriggers(host: string, record: ClosedIncident, { plan, findings, ho
 	const trigger =
 		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
 	if (trigger.level !== 'critical' && mayHaveHarmedVms(host, world.stored)) return [];
+	// This news invites `return`.
+	if (trigger === back && hosts.summaryOf(host).lacksNetwork) return [];
 	const minDurationMs = oldCopiesWaitMs(host, world);
 	const failedWith = () => hostsRecoveredAt(failureTimeMs(record), world.stored);
 	return [{ ...trigger, minDurationMs, failedWith, host, actor: attempt.controller }];

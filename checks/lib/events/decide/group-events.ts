@@ -7,9 +7,10 @@
  */
 
 import { timersMs } from '#core/model/timers.ts';
-import { groupEndMessage } from '../../messages/groups.ts';
+import { groupEndMessage, groupEndSubject } from '../../messages/groups.ts';
 import { withReturnStep } from '../../messages/rack-news.ts';
 import type { EventGroup, EventQueue, QueuedEvent } from '../../model/event.ts';
+import { mayFlap } from './flapping-links.ts';
 import type { HostProgress } from './host-summary.ts';
 import {
 	type EventObservation,
@@ -162,22 +163,29 @@ export function progressOfGroup(
 	event: GroupEvent,
 	queue: EventQueue,
 	observation: EventObservation,
+	now: number,
 ): Progress | null {
 	const { triggers, hosts } = observation;
 	const { kind, code, group } = event;
 	if (kind !== 'host-waits') {
 		// Blocked hosts are to be rebooted. Their event outlasts that, as that of a single host does.
 		if (!hosts || code === 'host-blocked') return null;
-		// Such an event covers its hosts while they have their trigger, or are back with VMs down. `all-clears.ts` ends it.
+		// Such an event covers its hosts while they have their trigger, while Masakari retries them, or while
+		// they are back with VMs down. `all-clears.ts` ends it.
 		const current = new Set(
 			triggers.filter((t) => wasAlreadyAnnounced(event, t)).flatMap(hostsOfTrigger),
 		);
-		const hasEnded = (host: string) =>
-			!current.has(host) && !hosts.summaryOf(host).isBackWithVmsDown;
+		const hasEnded = (host: string) => {
+			const { isBackWithVmsDown, isEvacuating } = hosts.summaryOf(host);
+			return (
+				!current.has(host) && !isBackWithVmsDown && !(code === 'recovery-failed' && isEvacuating)
+			);
+		};
 		return { event: withEnded(event, hasEnded, { mayClose: true }), allClear: null };
 	}
 	const observed = hostsToJudge(event, observation);
 	if (!observed) return null;
+	if (mayFlap(event, now)) return { event, allClear: null };
 	const named = [...group.hosts, ...group.ended];
 	const hostsThatAre = hostsThatAreAmong(named, code, observed);
 	const back = hostsThatAre('back');
@@ -227,6 +235,7 @@ export function groupAllClear(
 			groupEndMessage(ending, code).text,
 			returnFactsOf([...back, ...evacuated], observed),
 		),
+		subject: groupEndSubject(ending, code),
 		group: { hosts, ends: id },
 	};
 }

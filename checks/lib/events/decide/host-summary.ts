@@ -7,7 +7,7 @@ import { phaseOf, returnedAt } from '#core/decide/host/state.ts';
 import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { isUpNowhere } from '#core/model/health.ts';
-import { proofSourceOf } from '#core/model/incident.ts';
+import { isEvacuating, proofSourceOf } from '#core/model/incident.ts';
 import { addressIn } from '#core/model/snapshot.ts';
 import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { downVmsOf, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
@@ -52,6 +52,9 @@ export interface HostSummary {
 	readonly hasAlarm: boolean;
 	/** False while a pause or a maintenance puts the alert about those VMs off. */
 	readonly isBackWithVmsDown: boolean;
+	readonly isInMaintenance: boolean;
+	/** Masakari has not ended its evacuation. */
+	readonly isEvacuating: boolean;
 	/** `evacuate_vms` no longer works on its VMs that are down. */
 	readonly hasAbandonedVms: boolean;
 	/** An obstacle has ended the announcement of its fencing, or allows none. */
@@ -125,11 +128,16 @@ function isHealthy({ host, incident, verdict }: HostFacts, { plan, withBadLink }
 	return backForMs >= world.settings.confirmMs + oldCopiesWaitMs(host, world);
 }
 
-function unreturnedHostOf(host: string, { stored }: World): UnreturnedHost | undefined {
-	const incident = unreturnedIncident(host, stored);
+function unreturnedHostOf(host: string, plan: Plan): UnreturnedHost | undefined {
+	const incident = unreturnedIncident(host, plan.world.stored);
 	if (!incident) return undefined;
 	const isDown = !('closed_at' in incident);
-	return { name: incident.name, isDown, isUnfenced: isDown && !proofSourceOf(incident) };
+	return {
+		name: incident.name,
+		isDown,
+		isUnfenced: isDown && !proofSourceOf(incident),
+		lacksNetwork: !isDown && lacksNetwork(host, plan),
+	};
 }
 
 export function summarizeHost(host: string, circumstances: Circumstances): HostSummary {
@@ -157,9 +165,11 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 		isEmpty: isEmptyHost(facts, world),
 		hasAlarm,
 		isBackWithVmsDown: ofOutage === null && downVmsOf(list).length > 0 && !isPutOff,
+		isInMaintenance: facts.maintenance !== null,
+		isEvacuating: isEvacuating(facts.incident),
 		hasAbandonedVms: hasAbandonedVms(host, world),
 		isFencingCalledOff: !!holdEnd?.obstacle && !holdEnd.isAnnounced,
 		vms: list,
-		unreturned: unreturnedHostOf(host, world),
+		unreturned: unreturnedHostOf(host, plan),
 	};
 }

@@ -11,7 +11,7 @@ import { dependsOn } from '#core/model/matrix.ts';
 import { addressIn } from '#core/model/snapshot.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
 import type { View } from '#core/model/view.ts';
-import { pausesInForce, type World } from '#core/model/world.ts';
+import { pausesInForce, storedMissingReserves, type World } from '#core/model/world.ts';
 import { bmcFault } from '#core/vms/decide/bmc-faults.ts';
 import { alsoFoundText, foundByText, unfenceableWording } from '../../messages/impairments.ts';
 import { lineOf, reworded, sentences } from '../../messages/parts.ts';
@@ -102,6 +102,8 @@ function ofControllers(world: World): Impairment[] {
 		...storedReserveFindings(stored).map((found) =>
 			impairmentOf(found, found.why.name ?? found.why.segment),
 		),
+		// Its alert has asked for a repair, which is still due.
+		...(storedMissingReserves(stored).used ? [undecided('no-reserved-host')] : []),
 	];
 }
 

@@ -7,6 +7,8 @@ import { downVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { withDiskCheck } from '../../messages/events.ts';
 import type { EventQueue, QueuedEvent } from '../../model/event.ts';
 import type { Code } from '../../model/finding.ts';
+import { saysThatVmsRun } from '../../model/finding-traits.ts';
+import { isLapsedAlarm } from './all-clears.ts';
 import { hostsOfEvent, hostsOfTrigger } from './group-events.ts';
 import type { ObservedHosts } from './observation.ts';
 import type { EventTrigger } from './trigger.ts';
@@ -47,6 +49,27 @@ function isTold(trigger: EventTrigger, last: QueuedEvent | undefined, vms: VmLis
 	return last.code === 'evacuated-twice' && downVmsOf(vms).every(({ id }) => strays.has(id));
 }
 
+/**
+ * Whether a page stands about the very VMs of this trigger. An operator who answers it with a maintenance,
+ * and reboots the host, begins a new outage of the host, but not of those VMs.
+ */
+function areVmsPaged(
+	{ kind, code, level }: EventTrigger,
+	name: string,
+	vms: VmList | undefined,
+	queue: EventQueue,
+) {
+	if (code !== 'vms-stopped' && code !== 'vms-down') return false;
+	const downAt = downVmsOf(vms).map(({ since = vms?.at ?? 0 }) => since);
+	const lastDownAt = downAt.length > 0 ? Math.max(...downAt) : Infinity;
+	const [last] = eventsAbout(name, lastDownAt, queue);
+	if (last?.level !== 'critical' || saysThatVmsRun(last.code)) return false;
+	if (level === 'warning') return code === 'vms-down';
+	// While that page is queued, its own key keeps this trigger from causing another.
+	const isOfEarlierOutage = lastDownAt < (vms?.at ?? 0) && isLapsedAlarm(last);
+	return kind === 'host-back' && last.code === code && isOfEarlierOutage;
+}
+
 /** Returns the triggers for those hosts of a trigger about VMs for which it is news. */
 export function withoutRepeats(
 	trigger: EventTrigger,
@@ -54,8 +77,10 @@ export function withoutRepeats(
 	observed: ObservedHosts | null,
 ): EventTrigger[] {
 	const { kind, host, code, group } = trigger;
-	if (!observed || kind === 'host-waits') return [trigger];
+	if (!observed) return [trigger];
 	const vmsOf = (name: string) => observed.summaryOf(name).vms;
+	const isUnpaged = (name: string) => !areVmsPaged(trigger, name, vmsOf(name), queue);
+	if (kind === 'host-waits') return code === 'vms-down' ? narrowed(trigger, isUnpaged) : [trigger];
 	const eventsOf = (name: string) => eventsAbout(name, vmsOf(name)?.at ?? Infinity, queue);
 	// A host that has had its own alarm keeps it when other hosts join it.
 	const own = new Set(
@@ -64,7 +89,7 @@ export function withoutRepeats(
 		),
 	);
 	const isNews = (name: string) =>
-		!own.has(name) && !isTold(trigger, eventsOf(name)[0], vmsOf(name));
+		!own.has(name) && isUnpaged(name) && !isTold(trigger, eventsOf(name)[0], vmsOf(name));
 	// After `evacuated-twice`, an alarm waits for further attempts, and for the operator who is at work.
 	const mustWait =
 		(code === 'evacuated-twice' || restartCodes.includes(code)) &&

@@ -4,7 +4,6 @@ import type { UptimeSeconds } from '../../base/time.ts';
 import type { Context } from '../../context.ts';
 import { openDeviceLocks } from '../../kv/device-lock.ts';
 import { escapeForKey } from '../../model/names.ts';
-import type { PowerReading } from '../../model/power.ts';
 import { timersMs } from '../../model/timers.ts';
 
 /** Only the BMC shows that a host has switched itself off, so a fallback must not shorten its time. */
@@ -14,12 +13,3 @@ export const readQuickly = (host: string, { fence }: Context, limitMs = timersMs
 /** With `until: 0`, the lock is tried once, without waiting. */
 export const takeSeriesLock = (host: string, until: UptimeSeconds, context: Context) =>
 	openDeviceLocks(context)(`series-${escapeForKey(host)}`, { isRoutine: false, until });
-
-/** Reads a BMC once. Returns null if another process is reading it, because no time is left after a wait. */
-export async function readUnlessBusy(host: string, context: Context): Promise<PowerReading | null> {
-	const release = await takeSeriesLock(host, 0, context);
-	// The check `fencing` may be at the device, and what is left after its login must suffice for ours.
-	const limitMs = 2 * timersMs.bmcResponse;
-	const reading = release && (await readQuickly(host, context, limitMs).finally(release));
-	return reading?.kind === 'error' && reading.isDeviceBusy ? null : reading;
-}

@@ -1,7 +1,7 @@
 /**
  * Handles an early return: a host that was proven off, and runs again while its VMs are still being
- * evacuated. Those VMs could then run twice. This file records the early return, and refences the
- * host: it powers the host off again, or blocks it in Ceph (I12). The rules are in
+ * evacuated. Those VMs could then run twice. Once `record-return.ts` has stored that, this file refences
+ * the host: it powers the host off again, or blocks it in Ceph (I12). The rules are in
  * `decide/refence.ts` and `decide/fencing/early-return.ts`.
  *
  * A refence proceeds in rounds. Each round reads the BMC, powers the host off, or blocks it.
@@ -14,12 +14,9 @@
 import { messageOf } from '../../base/errors.ts';
 import { type Context, withLongNovaTimeout } from '../../context.ts';
 import {
-	earlyReturnOf,
 	needsServiceForPowerOff,
-	newEarlyReturn,
 	powerOffObjection,
 	withBlockResult,
-	withFurtherRun,
 	withoutSignsOfReturn,
 	withRefenceBegun,
 	withRefenceObjection,
@@ -27,12 +24,7 @@ import {
 	withRefenceResult,
 } from '../../decide/fencing/early-return.ts';
 import { withNonPowerProof } from '../../decide/fencing/proof.ts';
-import {
-	countOldCopies,
-	currentEvacuations,
-	isAnyVmMoving,
-	statusWith,
-} from '../../decide/incident/evacuations.ts';
+import { countOldCopies, currentEvacuations } from '../../decide/incident/evacuations.ts';
 import { type Plan, plan } from '../../decide/plan.ts';
 import {
 	addressOfEarlyReturn,
@@ -46,8 +38,9 @@ import { journalTexts } from '../../messages/journal.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
 import type { RefenceJob } from '../../model/fencing-job.ts';
-import { finalStatuses, type Incident } from '../../model/incident.ts';
+import type { Incident } from '../../model/incident.ts';
 import type { ComputeService } from '../../model/openstack.ts';
+import type { PowerReading } from '../../model/power.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { World } from '../../model/world.ts';
@@ -56,43 +49,7 @@ import { alreadyExpired, commitIntent } from '../commit.ts';
 import { blockAddress, observeAfterCeph } from './block.ts';
 import { notStartedResult, type StartResult, startInSeparateProcess } from './fence.ts';
 import { makeRequestGuard, sendPowerOff, whileLeased } from './fencing-round.ts';
-import { readUnlessBusy } from './read-bmc.ts';
-
-/**
- * Returns the current status of the host's notification in Masakari, or null if it cannot be read.
- * If Masakari has ended the recovery while Nova is still moving a VM, the status is `running`.
- */
-async function readStatus({ uuid, name }: Incident, { masakari, nova }: Context) {
-	const answer = uuid === undefined ? null : await masakari.readNotificationStatus(uuid);
-	if (!answer?.ok) return null;
-	if (!finalStatuses.includes(answer.status)) return answer.status;
-	const evacuations = await nova?.readEvacuations(name);
-	return statusWith(answer.status, evacuations?.ok === true && isAnyVmMoving(evacuations.value));
-}
-
-/**
- * Stores that the host has returned early, which raises an alert. Stores nothing if Masakari shows
- * that the evacuation has ended meanwhile, or if the BMC refutes gossip. A reading of `on` is stored too,
- * so that the power-off needs no other.
- */
-export async function recordEarlyReturn(
-	{ host, incident, needsReading }: StepOf<'record-return'>,
-	{ stored, now }: World,
-	context: Context,
-): Promise<void> {
-	const [status, power] = await Promise.all([
-		readStatus(incident, context),
-		needsReading ? readUnlessBusy(host, context) : undefined,
-	]);
-	if (status && finalStatuses.includes(status)) return;
-	// If the BMC is busy, the controller that is reading it stores the return, or else the next cycle does.
-	if (power === null || power?.kind === 'off') return;
-	const known = earlyReturnOf(host, incident, stored);
-	const found = known ? withFurtherRun(known, now) : newEarlyReturn(incident, now);
-	const earlyReturn = power?.kind === 'on' ? withRefenceReading(found, power, now) : found;
-	await putAnnotation(context, stored, 'early-return', host, earlyReturn);
-	context.log('warn', journalTexts.returnedEarly(incident.name), { host });
-}
+import { readStatus } from './record-return.ts';
 
 const isSameRound = (earlyReturn: EarlyReturn | null | undefined, job: RefenceJob) =>
 	earlyReturn?.opened_at === job.openedAt && earlyReturn.round === job.round;
@@ -183,9 +140,14 @@ async function isOffBeforeAnyMove(host: string, context: Context): Promise<boole
 
 /**
  * Runs a committed round: a reading of the BMC, a block in Ceph, or a power-off. Stores the result
- * in the annotation `early-return`, unless another round has begun meanwhile.
+ * in the annotation `early-return`, unless another round has begun meanwhile. A reading may have begun
+ * before its round was committed.
  */
-export async function runRefenceRound(job: RefenceJob, context: Context): Promise<void> {
+export async function runRefenceRound(
+	job: RefenceJob,
+	context: Context,
+	begunReading?: Promise<PowerReading>,
+): Promise<void> {
 	const { clock, fence, log, uninterruptibleKv: kv } = context;
 	const { host } = job;
 	const { annotations, incidents } = await readStored(context);
@@ -201,7 +163,7 @@ export async function runRefenceRound(job: RefenceJob, context: Context): Promis
 	const renew = () =>
 		record((current) => ({ ...current, next_try: clock.now() + timersMs.fencingLease }));
 	if (job.action === 'read') {
-		const reading = await whileLeased(context, renew, fence.readPower(host));
+		const reading = await whileLeased(context, renew, begunReading ?? fence.readPower(host));
 		log('info', journalTexts.powerRead(reading.kind), { host });
 		await record((current) => withRefenceReading(current, reading, clock.now()));
 		return;

@@ -14,9 +14,8 @@
 
 import { finalStatuses, type NotificationStatus } from '../../model/incident.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
-import { timersMs } from '../../model/timers.ts';
 import { vmConditionOf } from '../../model/vm-condition.ts';
-import { downSinceMs, downVmsOf, type VmList } from '../../model/vm-list.ts';
+import { downSinceMs, downVmsOf, earliestNovaDateMs, type VmList } from '../../model/vm-list.ts';
 
 export const isOpenEvacuation = ({ status, isHarmless }: Evacuation): boolean =>
 	(status === 'accepted' || status === 'pre-migrating') && !isHarmless;
@@ -34,9 +33,9 @@ export const isReplay = ({ vm, status, updatedAt = Infinity }: Evacuation, list:
 	!!list.queued_requests?.some(({ id, at }) => id === vm && updatedAt > at) &&
 	!downVmsOf(list).some(({ id }) => id === vm);
 
-/** Returns the records that are not older than the outage, and any replay. Nova's clock may be behind. */
+/** Returns the records that are not older than the outage, and any replay. */
 export function currentEvacuations(evacuations: readonly Evacuation[], list: VmList): Evacuation[] {
-	const since = downSinceMs(list.vms ?? [], list) - timersMs.maxFutureTime;
+	const since = earliestNovaDateMs(list) - (list.at - downSinceMs(list.vms ?? [], list));
 	const current = evacuations.filter(
 		(record) => (record.createdAt ?? since) >= since || isReplay(record, list),
 	);

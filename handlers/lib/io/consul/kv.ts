@@ -122,6 +122,25 @@ async function createSessionWithAllowedTtl(
 	}
 }
 
+/** Entries as a server last had them. `ageMs` is the time since that server has heard from a leader. */
+export interface StaleEntries {
+	readonly entries: readonly KvEntry[];
+	readonly ageMs: number;
+}
+
+/**
+ * Reads the keys that begin with `start`, which needs no quorum. A server that has had no leader since
+ * its own start does not answer.
+ */
+export async function readStaleKeys(consul: Consul, start: string): Promise<StaleEntries> {
+	const path = `/v1/kv/${start.split('/').map(encodeURIComponent).join('/')}?recurse&stale`;
+	const response = await consul.call({ method: 'GET', path, acceptedStatuses: [404] });
+	return {
+		entries: response.status === 200 ? parseKv(jsonOf(response, path), '/v1/kv') : [],
+		ageMs: Number(response.headers['x-consul-lastcontact']),
+	};
+}
+
 /** Each failed host adds the list of its VMs, and a controller that cannot read KV does nothing. */
 const maxStoreBytes = 128 * 1024 * 1024;
 

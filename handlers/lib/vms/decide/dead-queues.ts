@@ -76,12 +76,25 @@ export function hostsWithDeadQueues(facts: QueueFacts): string[] {
  */
 export const hostsWithUnseenQueues = (
 	visible: ReadonlySet<string>,
+	services: Iterable<readonly [host: string, service: ComputeService]>,
+	isUpInConsul: (host: string) => boolean,
+	unseenBefore: readonly string[] = [],
+): string[] =>
+	[...services].flatMap(([host, { host: name, isUp }]) => {
+		const hasQueue = (isUp && isUpInConsul(host)) || unseenBefore.includes(name.toLowerCase());
+		return hasQueue && !visible.has(name) ? name : [];
+	});
+
+/** The same by what KV shows of the hosts. One with an incident may have had its queue deleted. */
+export const storedHostsWithUnseenQueues = (
+	visible: ReadonlySet<string>,
 	unseenBefore: readonly string[],
 	{ stored, settings, services }: Omit<QueueFacts, 'heartbeats'>,
 ): string[] =>
-	servicesOf(services).flatMap(([host, { host: name, isUp }]) => {
-		const isLiving = isUp && stored.snapshots[settings.hub]?.value.up[host] !== undefined;
-		const hasQueue =
-			(isLiving && !stored.incidents[host]) || unseenBefore.includes(name.toLowerCase());
-		return hasQueue && !visible.has(name) ? name : [];
-	});
+	hostsWithUnseenQueues(
+		visible,
+		servicesOf(services),
+		(host) =>
+			stored.snapshots[settings.hub]?.value.up[host] !== undefined && !stored.incidents[host],
+		unseenBefore,
+	);

@@ -10,7 +10,7 @@
 import type { EpochMs } from '../../base/time.ts';
 import type { ComputeService, Evacuation, VmAction } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { VmList } from '../../model/vm-list.ts';
+import { earliestNovaDateMs, type VmList } from '../../model/vm-list.ts';
 import type { ActionLog } from './action-log.ts';
 import type { Circumstances, VmReading } from './reading.ts';
 
@@ -24,9 +24,6 @@ const stateChangingActions = ['stop', 'suspend', 'shelve', 'rebuild', 'detach_vo
 export const startsGuest = (action: string | undefined): boolean =>
 	guestStartingActions.includes(action ?? '');
 
-/** Nova's clock may be behind ours. */
-const earliestDateOf = ({ at }: VmList): EpochMs => at - timersMs.maxFutureTime;
-
 /**
  * Returns the records of the VMs that have left the host, unless its nova-compute has started between
  * their move and this outage. That start has emptied the queue, and has completed their records.
@@ -34,7 +31,7 @@ const earliestDateOf = ({ at }: VmList): EpochMs => at - timersMs.maxFutureTime;
 export const departuresIn = (records: readonly Evacuation[], list: VmList): Evacuation[] =>
 	records.filter(
 		({ status, updatedAt = 0 }) =>
-			status === 'done' || (status === 'completed' && updatedAt >= earliestDateOf(list)),
+			status === 'done' || (status === 'completed' && updatedAt >= earliestNovaDateMs(list)),
 	);
 
 /** Whether the host may hold old requests, or may have taken some since the last complete look. */
@@ -83,17 +80,21 @@ export function unreadQueueAfter(
 const requestsBefore = ({ createdAt = -Infinity }: Evacuation, log: ActionLog): VmAction[] =>
 	log.filter(({ user, at = Infinity }) => user !== null && at <= createdAt);
 
+/** A change that is dated before its own request came after Nova's clock was set back, so it may be recent. */
+const hasChangedSince = ({ at = 0, changedAt = at }: VmAction, since: EpochMs): boolean =>
+	changedAt > since || changedAt < at - timersMs.clockSkew;
+
 /** Returns the name of the most harmful request that the host has taken after this move of a VM. */
 export function replayedActionOf(record: Evacuation, log: ActionLog, list: VmList) {
-	const movedAt = Math.max(record.createdAt ?? Infinity, earliestDateOf(list));
-	const names = requestsBefore(record, log).flatMap(({ name, changedAt = 0 }) =>
-		changedAt > movedAt ? name : [],
+	const movedAt = Math.max(record.createdAt ?? Infinity, earliestNovaDateMs(list));
+	const names = requestsBefore(record, log).flatMap((action) =>
+		hasChangedSince(action, movedAt) ? action.name : [],
 	);
 	return names.find(startsGuest) ?? names.find((name) => stateChangingActions.includes(name));
 }
 
 /** Whether a VM that is gone was deleted by a request from before it left this host. A later request was for another host. */
 export function isDeletedByReplay(log: ActionLog, leftAt: EpochMs): boolean {
-	const { at = Infinity, changedAt = 0 } = log.find(({ name }) => name === 'delete') ?? {};
-	return at <= leftAt && changedAt > leftAt;
+	const action = log.find(({ name }) => name === 'delete');
+	return !!action && (action.at ?? Infinity) <= leftAt && hasChangedSince(action, leftAt);
 }

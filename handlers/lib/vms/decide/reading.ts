@@ -3,6 +3,7 @@
 import type { EpochMs } from '../../base/time.ts';
 import { shorten } from '../../messages/text.ts';
 import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
+import { earliestNovaDateMs, type VmList } from '../../model/vm-list.ts';
 import type { ActionLog } from './action-log.ts';
 
 export interface VmReading {
@@ -36,6 +37,8 @@ export interface Circumstances {
 	readonly lostAt: EpochMs;
 	/** Set if we have blocked the host in Ceph in this outage: when its incident was opened. */
 	readonly blockedAt?: EpochMs | undefined;
+	/** An operator has put the host into maintenance, so it matters when each VM came to it. */
+	readonly isInMaintenance?: boolean;
 	/** Whether the host that has this name in Nova is proven to be off now. */
 	readonly isHostOff: (name: string) => boolean;
 	/** Whether a request that was sent then may still wait in a host's queue. */
@@ -43,6 +46,15 @@ export interface Circumstances {
 	/** The metadata key without which Masakari evacuates no VM, if there is one. */
 	readonly requiredHaKey?: string | undefined;
 	readonly now: EpochMs;
+}
+
+/**
+ * Nova's clock may be far behind ours, and its records of this outage would then seem to be older. But
+ * the host's service has a date by that clock, which is its last heartbeat at the earliest.
+ */
+export function withNovaDate(list: VmList, { updatedAt }: ComputeService): VmList {
+	const isEarlier = updatedAt !== null && updatedAt < earliestNovaDateMs(list);
+	return isEarlier ? { ...list, nova_at: updatedAt } : list;
 }
 
 export const allVmsIn = ({ onHost, elsewhere }: Pick<VmReading, 'onHost' | 'elsewhere'>): Vm[] => [

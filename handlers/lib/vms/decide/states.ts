@@ -20,9 +20,20 @@ import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import { isStoppedOrBroken, type VmCondition, vmConditionOf } from '../../model/vm-condition.ts';
+import {
+	isInMigration,
+	isStoppedOrBroken,
+	type VmCondition,
+	vmConditionOf,
+} from '../../model/vm-condition.ts';
 import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts';
-import { isStartedSince, isStoppedAfterRetry, type StopCause, stopCauseIn } from './action-log.ts';
+import {
+	isStartedSince,
+	isStoppedAfterRetry,
+	lastArrivalIn,
+	type StopCause,
+	stopCauseIn,
+} from './action-log.ts';
 import { isStopJudged, type StopVerdict } from './boot-evidence.ts';
 import { type Circumstances, namedVmOf, type VmReading } from './reading.ts';
 
@@ -138,7 +149,9 @@ function judgeStopped(evidence: VmEvidence): Judgement {
 		// The VM has run on its new host, and then stopped without a request. We take that for a
 		// shutdown by its guest. If the new host has rebooted instead, that host's list has the VM.
 		const isByGuest = cause === 'nova' && last.state === 'running';
-		return { state: isByGuest ? 'stopped-by-owner' : judgeBroken(evidence).state };
+		// Masakari restores the state that a VM had, so one that was stopped is its owner's to start again.
+		const isOwners = isByGuest || last.was_stopped;
+		return { state: isOwners ? 'stopped-by-owner' : judgeBroken(evidence).state };
 	}
 	const verdict = isStopJudged(last) ? null : newStops;
 	if (verdict === 'pending') return { ...undecided(evidence), stopped_at: last.stopped_at ?? now };
@@ -241,6 +254,13 @@ const isUnprotected = (
 	!trueMetadataKeys?.includes(requiredHaKey) &&
 	!reading.evacuations.some(({ vm }) => vm === id);
 
+/** Nova's own date of a VM's arrival omits a live migration. One that is under way leads off the host. */
+function arrivalOf(vm: Vm, { isInMaintenance, reading }: Evidence): EpochMs | undefined {
+	if (!isInMaintenance) return undefined;
+	const logged = !isInMigration(vm) && lastArrivalIn(reading.logs.get(vm.id) ?? []);
+	return Math.max(vm.arrivedAt ?? 1, logged || 0);
+}
+
 /** Returns a VM after a reading. One that the reading does not cover stays as it is. */
 export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: Evidence): ListedVm {
 	const { elsewhere, logs } = evidence.reading;
@@ -272,8 +292,11 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 		evidence.reading.evacuations.some((record) => record.vm === id && hasFailed(record));
 	// Nova still shows the fault of the first attempt for a VM that Masakari has stopped.
 	const fault = !isStoppedByMasakari && faultOf(vm, judgement.state, evidence.reading);
+	const arrived_at = onHost && (last.arrived_at ?? arrivalOf(vm, evidence));
 	return {
 		...namedVmOf(vm),
+		...(arrived_at && { arrived_at }),
+		...(last.was_stopped && { was_stopped: true }),
 		...(project && { project }),
 		...judgement,
 		status,

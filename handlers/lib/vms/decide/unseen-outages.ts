@@ -25,6 +25,7 @@ import {
 } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import { isReadFrequently, leftOverFrom } from './lifecycle.ts';
+import { namedVmOf } from './reading.ts';
 import { runningSweep } from './sweep.ts';
 import { lastHubGap, recentLossOfKv } from './unobserved.ts';
 
@@ -141,3 +142,37 @@ export function listOfUnseenOutage(
 		...(!haveControllersBooted && changed.length < 2 && { is_doubtful: true }),
 	};
 }
+
+/**
+ * Whether an evacuated host has started unobserved, or KV has lost its list since. `startedAt` is when
+ * Nova has completed the records of its evacuation.
+ */
+export function hasStartedUnseen(
+	host: string,
+	startedAt: EpochMs,
+	sweep: VmSweep,
+	world: World,
+): boolean {
+	// With KV, the alert about an earlier start is lost too.
+	const since = sweep.stopped_after - (recentLossOfKv(world) ? timersMs.followAfterReturn : 0);
+	const { verdict, incident } = evaluateHost(host, world);
+	return startedAt >= since && !vmListOf(host, world.stored) && verdict === 'none' && !incident;
+}
+
+/** Returns the list of such a host. No VM on it is down: it serves to look for replayed requests. */
+export const listOfUnseenStart = (
+	{ name, startedAt }: { readonly name: string; readonly startedAt: EpochMs },
+	onHost: readonly Vm[],
+	{ now }: World,
+): VmList => ({
+	version: 1,
+	name,
+	at: Math.min(startedAt, now),
+	back_at: now,
+	unconfirmed_since: now,
+	is_doubtful: true,
+	has_unread_queue: true,
+	vms: onHost
+		.filter(wasRunning)
+		.map((vm) => ({ ...namedVmOf(vm), state: 'running', status: vm.status })),
+});

@@ -4,7 +4,6 @@ import type { EpochMs } from '../../base/time.ts';
 import { disabledByOperator } from '../../decide/host/disabled.ts';
 import { isHeartbeat, readingOf } from '../../decide/host/heartbeats.ts';
 import type { ComputeService, Vm } from '../../model/openstack.ts';
-import { timersMs } from '../../model/timers.ts';
 import {
 	hasIdleGuest,
 	isStoppedOrBroken,
@@ -24,7 +23,13 @@ import { judgeNewStops, newStopsOn } from './boot-evidence.ts';
 import { locksAfter, movesAfter, searchesLocks, uncountedRecords } from './masakari-activity.ts';
 import { unreadQueueAfter } from './old-requests.ts';
 import { queuedRequestsAfter } from './queued-requests.ts';
-import { allVmsIn, type Circumstances, namedVmOf, type VmReading } from './reading.ts';
+import {
+	allVmsIn,
+	type Circumstances,
+	namedVmOf,
+	type VmReading,
+	withNovaDate,
+} from './reading.ts';
 import { stopCauseOf, withEvidence } from './states.ts';
 import { strayGuestsAfter } from './stray-guests.ts';
 
@@ -35,7 +40,7 @@ type ReadingWithoutLogs = Omit<VmReading, 'logs'>;
  * once Masakari was notified or the host is back, because a VM's status then no longer shows
  * whether it ran when the host failed.
  */
-function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery, now }: Circumstances): Vm[] {
+function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery }: Circumstances): Vm[] {
 	const { at, vms, stopped_after = Infinity, back_at } = list;
 	const isFirstReading = awaitsListing(list);
 	if (!isFirstReading && (back_at !== undefined || recovery !== 'none')) return [];
@@ -45,10 +50,9 @@ function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery, now }: Circum
 		status === 'ERROR' && recovery !== 'none' && power !== 'shut-down'
 			? (updatedAt ?? at) >= at
 			: (updatedAt ?? 0) >= stopped_after;
-	// Owners can start the VMs of a host that stays down, and Nova accepts that.
-	const staysDown =
-		back_at === undefined && recovery === 'none' && now - at >= timersMs.stormWindow;
-	const isWanted = (vm: Vm) => wasRunning(vm) || (staysDown && vm.task === 'powering-on');
+	// Nova accepts an owner's start of a VM whose host is down, and that VM should run from then on.
+	const isWanted = (vm: Vm) =>
+		wasRunning(vm) || (back_at === undefined && vm.task === 'powering-on');
 	const known = new Set(vms?.filter(isDown).map(({ id }) => id));
 	return onHost.filter(
 		(vm) =>
@@ -81,7 +85,13 @@ function withJoiningVms(
 		...movedBeforeFirstReading(list, reading),
 	];
 	const listed = joining.map(
-		({ id, name }): ListedVm => ({ id, name, state: 'left', status: 'ACTIVE' }),
+		({ id, name, status, task }): ListedVm => ({
+			id,
+			name,
+			state: 'left',
+			status: 'ACTIVE',
+			...(status === 'SHUTOFF' && task === 'powering-on' && { was_stopped: true }),
+		}),
 	);
 	return lastOfEach([...(list.vms ?? []), ...listed]);
 }
@@ -110,11 +120,14 @@ export function logsToRead(
 	const mayBeLeftLocked = ({ id }: Vm) =>
 		searchesLocks(list, circumstances) ||
 		(circumstances.recovery === 'over' && !list.locked?.some((vm) => vm.id === id));
+	const lacksArrival = ({ id }: Vm) =>
+		circumstances.isInMaintenance && unsettled.has(id) && !unsettled.get(id)?.arrived_at;
 	const vms = [
 		...reading.onHost.filter(mayBeCutOff),
 		...running.filter(mayBeStarted),
 		...allVmsIn(reading).filter(mayHaveNewStop),
 		...allVmsIn(reading).filter((vm) => vm.isLocked && mayBeLeftLocked(vm)),
+		...reading.onHost.filter(lacksArrival),
 	];
 	const isLost = circumstances.now >= circumstances.lostAt;
 	const records = isLost ? uncountedRecords(list, reading.evacuations) : [];
@@ -193,11 +206,12 @@ function isDrainedAfter(
  * and the stray guests (`overlaps`).
  */
 export function withReading(
-	last: VmList,
+	stored: VmList,
 	reading: VmReading,
 	circumstances: Circumstances,
 ): VmList {
 	const { now } = circumstances;
+	const last = withNovaDate(stored, reading.service);
 	const {
 		running_at,
 		stopped_at,

@@ -3,6 +3,7 @@
 import type { Context } from '../../context.ts';
 import { runsUnseenByConsul } from '../../decide/gates/nova.ts';
 import { evaluateHost, evaluateHosts } from '../../decide/host/evaluate.ts';
+import { hasMissedHeartbeats } from '../../decide/host/heartbeats.ts';
 import { mapWithLimit } from '../../model/selection.ts';
 import { isAcknowledged, vmLists } from '../../model/stored-vm-lists.ts';
 import { downVmsOf, type ListedVm, mayChange, type VmList } from '../../model/vm-list.ts';
@@ -36,7 +37,8 @@ export function storedHostVms(world: World, hosts?: readonly string[]): HostVms[
 		const facts = evaluateHost(host, world);
 		const current = currentVmList(facts, world);
 		const list = current && withLocksToSearch(current);
-		const sendsHeartbeats = runsUnseenByConsul(facts, world);
+		// The gate stays closed until Nova has the host down, which may take minutes longer.
+		const sendsHeartbeats = runsUnseenByConsul(facts, world) && !hasMissedHeartbeats(host, world);
 		return list
 			? [{ facts, list, isAcknowledged: isAcknowledged(host, list, stored), sendsHeartbeats }]
 			: [];

@@ -6,9 +6,9 @@ import { journalTexts } from '../../messages/journal.ts';
 import { fromRandomStart } from '../../model/selection.ts';
 import {
 	hostsWithDeadQueues,
-	hostsWithUnseenQueues,
 	type QueueFacts,
 	type QueueTrouble,
+	storedHostsWithUnseenQueues,
 } from '../decide/dead-queues.ts';
 
 type QueueContext = Pick<Context, 'log'> & { readonly rabbitmq: Rabbitmq };
@@ -41,7 +41,7 @@ export async function keepQueuesDeleted(
 		listError: listed.ok ? null : listed.error,
 		unseen:
 			listed.ok && facts.services?.ok
-				? hostsWithUnseenQueues(listed.names, unseenBefore, facts)
+				? storedHostsWithUnseenQueues(listed.names, unseenBefore, facts)
 				: null,
 		undeleted: await deleteQueues(inTurn.slice(0, maxHostsInOneRun), context),
 	};

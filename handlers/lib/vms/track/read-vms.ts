@@ -20,7 +20,7 @@ import {
 	replayedActionOf,
 	vanishedVms,
 } from '../decide/old-requests.ts';
-import type { Circumstances, VmReading } from '../decide/reading.ts';
+import { type Circumstances, type VmReading, withNovaDate } from '../decide/reading.ts';
 import { mayBeRefused, requestsOf, withReason } from '../decide/refusals.ts';
 import { harmlessRecords } from '../decide/stray-guests.ts';
 import { logsToRead } from '../decide/update.ts';
@@ -144,12 +144,12 @@ function mayBeEvacuated(
 
 /** Reads the host's service, its VMs, their evacuations, the VMs that have moved, and action logs. */
 export async function readVms(
-	list: VmList,
+	last: VmList,
 	circumstances: Circumstances,
 	context: ReadContext,
 ): Promise<VmReadResult> {
 	const { nova } = context;
-	const { name, vms = [] } = list;
+	const { name, vms = [] } = last;
 	const [service, firstAnswer, recordsOfRecovery] = await Promise.all([
 		nova.readService(name),
 		nova.readVms(name),
@@ -159,7 +159,7 @@ export async function readVms(
 	const error = `Nova lists no nova-compute service on ${name}`;
 	const unlisted = { ok: false, reason: 'unlisted', error } as const;
 	if (service.value === null) return unlisted;
-	const found = { service: service.value };
+	const [found, list] = [{ service: service.value }, withNovaDate(last, service.value)];
 	const failed = (failure: NovaFailure): VmReadResult => {
 		return { ok: false, reason: failureReasonOf(failure), error: failure.error, ...found };
 	};
@@ -169,7 +169,9 @@ export async function readVms(
 	const onHost = mayBeTooEarly ? await nova.readVms(name) : firstAnswer;
 	if (!onHost.ok) return failed(onHost);
 	const isEvacuated = recordsOfRecovery !== false || mayBeEvacuated(list, onHost.value);
-	const needsRecords = isEvacuated || list.has_unread_queue;
+	// Its VMs may have left before this list was made, as when KV has lost the last one.
+	const mayHaveLeft = isFirstReading && !service.value.isUp;
+	const needsRecords = isEvacuated || list.has_unread_queue || mayHaveLeft;
 	const records = recordsOfRecovery || (needsRecords && (await nova.readEvacuations(name)));
 	if (records && !records.ok) return failed(records);
 	// The queue may still be that of the host's previous outage, whose records are not this one's.

@@ -16,7 +16,9 @@ import { failureReasonOf } from '../../observe/nova.ts';
 import { storedSweep, sweepKey } from '../decide/sweep.ts';
 import {
 	currentSweep,
+	hasStartedUnseen,
 	listOfUnseenOutage,
+	listOfUnseenStart,
 	type SweepProgress,
 	unaccountedSince,
 	withSweepProgress,
@@ -65,6 +67,25 @@ async function listBootedHosts(
 	return (await mapWithLimit(suspects, maxParallelRequests, listIfBooted)).some(Boolean);
 }
 
+/** Gives a list to each evacuated host that has started unobserved, and so may have replayed a request. */
+async function listStartedHosts(sweep: VmSweep, world: World, context: SweepContext) {
+	const started = await context.nova.readEvacuatedHosts('completed');
+	if (!started.ok) return started;
+	const byName = [...started.value].map(
+		([name, at]) => [hostIdOf(name), { name, startedAt: at }] as const,
+	);
+	const monitored = hostsOfConsul(world);
+	for (const [host, start] of rekeyByHost(new Map(byName), monitored)) {
+		if (!monitored.has(host) || !hasStartedUnseen(host, start.startedAt, sweep, world)) continue;
+		if (context.clock.uptime() > context.requestStartDeadline) break;
+		const onHost = await context.nova.readVms(start.name);
+		if (!onHost.ok) return onHost;
+		const list = listOfUnseenStart(start, onHost.value, world);
+		await putAnnotation(context, world.stored, 'must-run', host, list);
+	}
+	return started;
+}
+
 const progressAfter = (failure: NovaFailure): SweepProgress => ({
 	kind: failureReasonOf(failure) === 'refused' ? 'refused' : 'unanswered',
 });
@@ -81,7 +102,11 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 		if (await listBootedHosts(page.value, sweep, world, context)) hasFoundHost = true;
 		marker = page.value.length === stoppedVmsPerPage ? page.value.at(-1)?.id : undefined;
 	} while (marker && clock.uptime() <= context.requestStartDeadline);
-	return { kind: 'read', marker, hasFoundHost } as const;
+	// This comes last, because a host that has a list is not searched for earlier stops.
+	const started = marker ? null : await listStartedHosts(sweep, world, context);
+	return started?.ok === false
+		? progressAfter(started)
+		: ({ kind: 'read', marker, hasFoundHost } as const);
 }
 
 /** Goes on with the search after an observation gap, for as many pages as the time allows. */

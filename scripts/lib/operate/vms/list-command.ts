@@ -13,6 +13,7 @@ import {
 	downVmsOf,
 	type ListedVm,
 	stoppedPausedVmsOf,
+	strayGuestsOf,
 } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/nova.ts';
@@ -164,6 +165,12 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const acknowledged = acknowledgedLines(hosts);
 	const hostsWhere = (matches: (one: HostVms) => boolean) =>
 		hosts.filter(matches).map(({ facts }) => facts.host);
+	// Nova powers such a VM off within minutes, although no failed host has it. `otherVmLines` names it.
+	const replayedStops = hosts
+		.flatMap(({ list }) => strayGuestsOf(list))
+		.flatMap(({ id, action }) =>
+			action === 'stop' && !vms.some((vm) => vm.id === id) ? { state: 'unknown' as const } : [],
+		);
 	const needsOperator = vms.some(({ state }) => state !== 'unknown');
 	// The table has the VMs whose new host has failed.
 	const unserved = unservedVmsOf(plan(world)).filter(
@@ -181,7 +188,11 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 				locked_vms: hosts.flatMap(({ list }) => list.locked ?? []),
 			})
 		: spaced([
-				[headline(vms, isComplete, acknowledged.length > 0), gaps, acknowledged],
+				[
+					headline([...vms, ...replayedStops], isComplete, acknowledged.length > 0),
+					gaps,
+					acknowledged,
+				],
 				vmTable(vms, vmNamerFor(hosts)),
 				unservedVmsText(unserved) || [],
 				otherVmLines(hosts),

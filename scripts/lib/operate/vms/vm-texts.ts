@@ -37,6 +37,14 @@ export function vmNamerAmong(vms: readonly NamedVm[]): VmNamer {
 	};
 }
 
+function strayGuestText({ hosts, action, is_replayed }: StrayGuest): string {
+	const places = printable(hosts.join(' and '));
+	if (action === 'stop') return 'may be down, because its old host has replayed a stop';
+	if (is_replayed)
+		return `had an old ${action ? `request (${action})` : 'evacuation'} replayed, and may run on ${places}`;
+	return `${hosts.length > 1 ? 'was evacuated more than once' : 'had an evacuation that failed halfway'}, and may run on ${places}`;
+}
+
 /** Returns what there is to say about VMs that do not count as down. */
 export function otherVmLines(hosts: readonly HostVms[]): string[] {
 	const nameOf = vmNamerFor(hosts);
@@ -51,10 +59,7 @@ export function otherVmLines(hosts: readonly HostVms[]): string[] {
 				`Masakari has left ${locked.map(nameOf).join(', ')} locked, which no owner can undo. Unless you want that, run: openstack server unlock ${locked.map(({ id }) => id).join(' ')}`,
 		];
 		return [
-			...strayGuestsOf(list).map(
-				(vm) =>
-					`${nameOf(vm)} ${vm.hosts.length > 1 ? 'was evacuated more than once' : 'had an evacuation that failed halfway'}, and may run on ${printable(vm.hosts.join(' and '))}.`,
-			),
+			...strayGuestsOf(list).map((vm) => `${nameOf(vm)} ${strayGuestText(vm)}.`),
 			...(isAcknowledged ? [] : lines.filter((line) => line !== false)),
 		];
 	});

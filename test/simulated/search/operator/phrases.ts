@@ -81,7 +81,10 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/only (?:once|if) [^.]*?(?:is off|is powered off|has no power|without power|(?<!to be )powered off)[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT"(?: --yes)?)/,
 		runForHostsThatAreOff,
 	],
-	[/only if you have seen that \S+ has no power|only if \S+ is (powered )?off/, onlyIf(isOff)],
+	[
+		/only (?:if|once) you have seen that \S+ has no power|only if \S+ is (powered )?off/,
+		onlyIf(isOff),
+	],
 	[/unless its VMs work/, onlyIf(({ nova }, host) => !nova.canWrite(host))],
 	[/only if (all its VMs|this alert stays although they) work/, waitFor(60, vmsWork)],
 	[/only if no VM is left there/, onlyIf(({ nova }, host) => nova.vmsOn(host).length === 0)],
@@ -186,6 +189,8 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/run: openstack segment host delete \S+ (n\d\d)/,
 		({ world }, host = '') => removeFromOpenStack(world, host),
 	],
+	// The work of a maintenance is not this operator's.
+	[/to move them away before the work goes on/, () => {}],
 	[/enable it once repaired\. To disable it, run: .* --disable (n\d\d)/, disableUntilRepaired],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],

@@ -4,9 +4,10 @@
  * host that has neither a VM nor an old copy.
  */
 
+import type { Finding } from '#checks/model/finding.ts';
 import type { World } from '../world/world.ts';
 import { oldCopiesOn, strayGuestAlertsOf } from './old-copies.ts';
-import { hasWrongBmc, isReplayMisdated, isReplayUnlisted } from './questions.ts';
+import { hasWrongBmc, isReplayMisdated } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
 /** A host that has just come back gets three minutes for its nova-compute, and the check runs each minute. */
@@ -17,11 +18,12 @@ const maxOutdatedSeconds = 720;
 const excusesOfAlerts = (world: World, host: string): Excuses => ({
 	'no-quorum': () => !world.history('quorum').isTrue,
 	'openstack-is-away': () => !world.history('vms-readable').isTrue,
-	'nova-clock-is-behind': () => oldCopiesOn(world, host).some((vm) => isReplayMisdated(world, vm)),
+	'nova-clock-is-set-back': () =>
+		oldCopiesOn(world, host).some((vm) => isReplayMisdated(world, vm)),
 	// Nova keeps no record of a deleted VM's evacuation.
 	'history-lost-with-kv': () =>
 		world.history('kv-lost').beganAt > world.history('report', host).beganAt &&
-		oldCopiesOn(world, host).every((vm) => vm.state === 'deleted' || isReplayUnlisted(world, vm)),
+		oldCopiesOn(world, host).every((vm) => vm.state === 'deleted'),
 	acknowledged: () => world.history('acknowledged', host).was(),
 });
 
@@ -30,9 +32,18 @@ const runsOldCopyInSight = ({ history, nova }: World, host: string): boolean =>
 	history('has-old-copies', host).isTrue &&
 	(history('heard', host).isTrue || (history('reachable', host).isTrue && nova.canWrite(host)));
 
-const isOldCopyAlerted = (world: World, host: string): boolean =>
-	world.lastEventOf(host)?.level === 'critical' ||
-	oldCopiesOn(world, host).some((vm) => strayGuestAlertsOf(world, vm, host).length > 0);
+/** Whether a page has come, and its finding is still there. KV may have lost that since. */
+function isOldCopyAlerted(world: World, host: string): boolean {
+	const isPaged =
+		world.lastEventOf(host)?.level === 'critical' ||
+		oldCopiesOn(world, host).some((vm) => strayGuestAlertsOf(world, vm, host).length > 0);
+	const isAboutHost = (found: Finding) =>
+		found.level === 2 &&
+		(found.host === host ||
+			(found.code === 'evacuated-twice' &&
+				found.why.overlaps.some(({ hosts }) => hosts.includes(host))));
+	return isPaged && (!world.history('kv-lost').was() || world.lastFindings.some(isAboutHost));
+}
 
 /** These ask for a look at the disks or for a guest, so only an operator can end them. */
 const codesOfPastHarm: readonly (string | null)[] = ['vms-run-twice', 'evacuated-twice'];

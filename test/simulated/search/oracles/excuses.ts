@@ -43,7 +43,7 @@ export const excuses = {
 	'all-guests-stop-after-an-outage': vmLimits,
 	'start-at-boot-is-not-logged': vmLimits,
 	'check-at-boot-is-not-logged': vmLimits,
-	'nova-clock-is-behind': vmLimits,
+	'nova-clock-is-set-back': vmLimits,
 	'deadline-passes-before-nova-confirms': vmLimits,
 
 	// Hosts that fail together

@@ -99,17 +99,26 @@ export function isQuorumLossExcused(world: World): boolean {
 	const { history, events, controllers } = world;
 	if (world.hasQuorum('management')) return false;
 	const lostAt = history('hub').periods.at(-1)?.to ?? 0;
+	// A pause covers no recovery that has begun.
+	const isFencedWithVms = (host: string) =>
+		(history('power-off', host).was() || history('block', host).was()) &&
+		history('vms-down', host, '1').isTrue &&
+		!history('evacuation-finished', host).was();
+	const isLoudEnough = (level?: string) =>
+		level === 'critical' ||
+		(level === 'warning' && history('pause').isTrue && !world.hosts.some(isFencedWithVms));
 	// A fault of a controller that recurs within ten minutes causes no second event.
 	const isPaged = events.some(
 		({ at, kind, level, code }) =>
 			kind === 'controller-fails' &&
 			code !== 'bmc-unreadable' &&
-			level === 'critical' &&
+			isLoudEnough(level) &&
 			at > lostAt - 600,
 	);
 	// A quorum that was back for only a moment has not ended the alert about its earlier loss.
-	const isStillPaged =
-		events.findLast(({ code }) => code === 'hub-unreadable')?.level === 'critical';
+	const isStillPaged = isLoudEnough(
+		events.findLast(({ code }) => code === 'hub-unreadable')?.level,
+	);
 	return isPaged || isStillPaged || !controllers.some((name) => history('running', name).isTrue);
 }
 
@@ -118,8 +127,8 @@ export const isUnmarked = ({ cloud }: World, { isHaEnabled }: Outage['vm']): boo
 	!cloud.engine.evacuatesAll && !isHaEnabled;
 
 /**
- * Only Nova's dates tell a request that a host has just replayed from one of an earlier outage, and
- * from one that was made after the evacuation.
+ * Only Nova's dates tell a replayed request from one that was made after the evacuation. If its clock is set
+ * back during the outage, they are out of order, and no offset that a monitor could measure restores that.
  */
 export function isReplayMisdated({ history, nova }: World, vm: VirtualVm): boolean {
 	const wasSetBackInOutageOf = (host: string) =>
@@ -130,17 +139,9 @@ export function isReplayMisdated({ history, nova }: World, vm: VirtualVm): boole
 		);
 	return (
 		vm.hasHadReplay &&
-		(history('nova-clock-behind').was() ||
-			nova.evacuations.some((move) => move.vm === vm && wasSetBackInOutageOf(move.from)))
+		nova.evacuations.some((move) => move.vm === vm && wasSetBackInOutageOf(move.from))
 	);
 }
-
-/** A replay is looked for only on a host whose list of VMs is still in KV. */
-export const isReplayUnlisted = ({ history, nova }: World, vm: VirtualVm): boolean =>
-	vm.hasHadReplay &&
-	nova.evacuations.some(
-		(move) => move.vm === vm && history('kv-lost').beganAt > history('report', move.from).beganAt,
-	);
 
 const pagesNaming = ({ events }: World, vm: VirtualVm) =>
 	events.filter(({ code, text }) => code === 'evacuated-twice' && text.includes(`(${vm.id})`));

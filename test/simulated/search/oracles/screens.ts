@@ -35,13 +35,14 @@ const contradictions: Record<string, (world: World, shown: HostOnScreens) => boo
 	'status-hides-guest': (_, { hidden }) => hidden.some(({ code }) => code === 'evacuated-twice'),
 	'vms-lists-running': (world, { host, downVms }) =>
 		downVms.length > 0 && haveAllVmsMoved(world, host),
-	'vms-omits-down': (world, { host, downVms }) =>
+	'vms-omits-down': (world, { host, downVms, replayedStops }) =>
 		world.history('stopped', host).age > lagSeconds &&
 		[...world.downVms].some(
 			([vm, { since }]) =>
 				vm.host === host &&
 				since < world.now - lagSeconds &&
 				!downVms.some(({ id }) => id === vm.id) &&
+				!replayedStops.includes(vm.id) &&
 				!isDownByPagedReplay(world, vm, host),
 		),
 	'history-outcome': (world, { host, outage }) => {

@@ -9,7 +9,6 @@ import {
 	isReplayAcknowledged,
 	isReplayMisdated,
 	isReplayPaged,
-	isReplayUnlisted,
 	isUnmarked,
 	type Outage,
 	outagesOf,
@@ -103,7 +102,7 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 			outage.vm.hasHadReplay &&
 			!history('vms-readable').isTrue &&
 			outagesOf(world, host).length === 0,
-		'nova-clock-is-behind': () => isReplayMisdated(world, outage.vm),
+		'nova-clock-is-set-back': () => isReplayMisdated(world, outage.vm),
 		'check-at-boot-is-not-logged': () => {
 			const { isTrue, beganAt } = history('rabbitmq-away');
 			const { beganAt: startedAt } = history('nova-compute', host);
@@ -119,8 +118,7 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		acknowledged: () =>
 			history('acknowledged', host).was(age) || isReplayAcknowledged(world, outage.vm),
-		'history-lost-with-kv': () =>
-			hasLostItsHistory(world, host, since) || isReplayUnlisted(world, outage.vm),
+		'history-lost-with-kv': () => hasLostItsHistory(world, host, since),
 		'reboot-of-a-server-in-maintenance': () =>
 			controllers.includes(host) &&
 			// That of its shutdown lasts until its own check has run again.

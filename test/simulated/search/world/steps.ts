@@ -236,8 +236,7 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 			if (step < 0) world.history('nova-clock-set-back').mark();
 		};
 		moveBy(seconds);
-		const conditions = seconds < -600 ? [world.history('nova-clock-behind')] : [];
-		return holding(world, conditions, () => moveBy(-seconds));
+		return holding(world, [], () => moveBy(-seconds));
 	},
 	'rabbitmq-away': outageOf('rabbitmq-away'),
 	'masakari-away': outageOf('masakari-away'),

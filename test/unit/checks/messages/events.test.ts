@@ -73,7 +73,7 @@ const rows: readonly (readonly [string, Partial<ClosedIncident>, RegExp])[] = [
 	[
 		'without VMs',
 		{ vms: { total: 0, running: 0, failed: 0, why: [] } },
-		/no running VMs\..* Once it is repaired/,
+		/no VM that should run\..* Once it is repaired/,
 	],
 	['that is back', back, /failure\. It gets no VMs .* it is up again\. If it is fit/],
 	[
@@ -126,7 +126,7 @@ for (const code of ['host-blocked', 'block-missing'] as const) {
 		const { env } = eventInput(queuedEventOf(trigger, stamp), null);
 		assert.equal(
 			env['HOSTMONITOR_SUBJECT'],
-			`hostmonitor critical: ${found.summary} [recovery-failed]`,
+			`hostmonitor critical: ${found.summary} [${found.code}]`,
 		);
 	});
 }

@@ -208,7 +208,7 @@ async function sandboxAfterNotification(status: NotificationStatus, refusal: str
 			.map(summarizeFinding);
 	return { sandbox, masakari, findings };
 }
-const failedFinding = '2 recovery-failed n1: hostmonitor restart-vms n1';
+const failedFinding = '2 recovery-failed n1: hostmonitor restart-vms n1 --is-off';
 
 test('a recovery that 0.5.0 began is counted by its baseline', async () => {
 	const { sandbox, masakari } = await sandboxAfterNotification('running');

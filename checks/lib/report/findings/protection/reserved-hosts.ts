@@ -27,22 +27,39 @@ export function decideMissingReserves(
 	if (relevant.length === 0) return { version: 1, segments: [] };
 	const vectors = vectorsOf(settings, currentSnapshots(settings, reads, stored));
 	const reserves = relevant.filter(([, host]) => host.reserved && !host.on_maintenance);
-	const down = reserves.flatMap(([host, { name, segment }]) => {
-		const [vector, service] = [vectors.get(host), services?.ok && services.byHost.get(host)];
+	const last = storedMissingReserves(stored);
+	const serviceOf = (host: string) => (services?.ok ? services.byHost.get(host) : undefined);
+	const asDown = ([host, { name, segment }]: (typeof relevant)[number]) => {
+		const [vector, service] = [vectors.get(host), serviceOf(host)];
 		const hasFailed =
 			vector && (isUpNowhere(vector) || decideVerdict(settings.matrix, vector) === 'recovery');
 		const in_nova = service
 			? !service.isUp || service.isForcedDown
-			: !!storedMissingReserves(stored).down?.some((one) => one.name === name && one.in_nova);
-		return hasFailed || in_nova ? { name, segment, in_nova } : [];
-	});
+			: !!last.down?.some((one) => one.name === name && one.in_nova);
+		return hasFailed || in_nova ? [{ name, segment, in_nova }] : [];
+	};
+	const down = reserves.flatMap(asDown);
+	// An operator who only clears the flag leaves the host disabled.
+	const wasDown = [...(last.down ?? []).map(({ name }) => name), ...(last.used ?? [])];
+	const used = relevant
+		.filter(
+			([host, one]) =>
+				!one.reserved && wasDown.includes(one.name) && serviceOf(host)?.isEnabled !== false,
+		)
+		.flatMap(asDown)
+		.map(({ name }) => name);
 	const withSpare = reserves.flatMap(([, { name, segment }]) =>
 		down.some((one) => one.name === name) ? [] : segment,
 	);
 	const segments = relevant.flatMap(([, { segment, recoveryMethod }]) =>
 		recoveryMethod === 'reserved_host' && !withSpare.includes(segment) ? segment : [],
 	);
-	return { version: 1, segments: [...new Set(segments)].sort(), ...(down.length > 0 && { down }) };
+	return {
+		version: 1,
+		segments: [...new Set(segments)].sort(),
+		...(down.length > 0 && { down }),
+		...(used.length > 0 && { used }),
+	};
 }
 
 /** For the check `events`, which does not read Masakari's segments. */

@@ -55,12 +55,21 @@ const isCheckedByNova = ({ heard_at = Infinity, checked_at = 0 }: VmList): boole
 const isInMaintenance = ({ maintenance }: HostFacts): boolean =>
 	maintenance !== null && !isShutdownMaintenance(maintenance);
 
+/** Whether VMs are down that came to the host after its maintenance began. Its operator has not planned for those. */
+const hasDownNewcomers = ({ facts: { maintenance }, list }: Outage): boolean =>
+	maintenance?.kind === 'maintenance' &&
+	downVmsOf(list).some(({ arrived_at = 0 }) => arrived_at > maintenance.said.at);
+
+const isCoveredByMaintenance = (outage: Outage): boolean =>
+	isInMaintenance(outage.facts) && !hasDownNewcomers(outage);
+
 /**
  * Whether an operator has said that the host's outage needs no page. That does not cover a host whose
  * recovery has begun, because a pause stops neither our power-off's effect nor Masakari (I16).
  */
-const isMuted = ({ facts, world }: Outage): boolean =>
-	!facts.incident && (pausesInForce(world).length > 0 || isInMaintenance(facts));
+const isMuted = (outage: Outage): boolean =>
+	!outage.facts.incident &&
+	(pausesInForce(outage.world).length > 0 || isCoveredByMaintenance(outage));
 
 /** Whether only a shutdown has stopped these VMs, and its operator may still be at work. */
 function isPlanned(vms: readonly ListedVm[], outage: Outage): boolean {
@@ -125,7 +134,8 @@ function waitOf(outage: Outage): DownVmsStage {
 	const { facts, list, world } = outage;
 	if (isEvacuating(outage.record)) return 'evacuating';
 	if (runsUnseenByConsul(facts, world)) return 'unheard';
-	if (list.back_at === undefined && facts.incident?.state !== 'notified') return 'unreported';
+	if (list.back_at === undefined && facts.incident?.state !== 'notified')
+		return isInMaintenance(facts) && hasDownNewcomers(outage) ? 'newcomers' : 'unreported';
 	const down = downVmsOf(list);
 	if (areBeingStarted(facts, list, world)) return 'starting';
 	const isUnchecked = !isCheckedByNova(list) || down.some(({ state }) => state === 'unknown');

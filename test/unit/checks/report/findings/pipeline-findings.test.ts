@@ -264,7 +264,7 @@ for (const { name, incident, level, expected } of [
 		name: 'could not be recovered',
 		incident: notifiedIncidentOf('n1', -60, { masakari_status: 'failed' }),
 		level: 2,
-		expected: 'recovery-failed n1: hostmonitor restart-vms n1',
+		expected: 'recovery-failed n1: hostmonitor restart-vms n1 --is-off',
 	},
 	{
 		name: 'could not be recovered, and its VMs were moved by hand',
