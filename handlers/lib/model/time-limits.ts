@@ -143,8 +143,9 @@ export const checkLimits = {
 		/** For reading the cloud. The rest is for the forecast. */
 		readingSeconds: 1500,
 		deadlineSeconds: 1740,
+		lifetimeSeconds: 300,
 		interval: '40s',
-		timeout: '30m',
+		timeout: '35m',
 	},
 	links: {
 		...defaultLimits,

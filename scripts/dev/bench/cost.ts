@@ -68,7 +68,12 @@ async function measureEach(state: string, cloud: RecommendedCloud, figures: Figu
 }
 
 /** The checks whose process makes several runs, with their arguments in the agent's file. */
-const repeatingChecks = [['pipeline', '--for', '50s'], ['events', 'repeat'], ['links']] as const;
+const repeatingChecks = [
+	['pipeline', '--for', '50s'],
+	['events', 'repeat'],
+	['room', 'if-due'],
+	['links'],
+] as const;
 
 const intervalSecondsOf = (name: CheckName) =>
 	(parseDuration(checkLimits[name].interval) ?? 0) / 1000;
@@ -93,9 +98,10 @@ async function measureRest(cloud: RecommendedCloud, figures: Figures) {
 		rates.set(name, (single(name)['s'] ?? 0) / intervalSecondsOf(name));
 		writesPerSecond += (single(name)['writes'] ?? 0) / intervalSecondsOf(name);
 	}
-	await cloud.runCheck('room');
-	const repeated = figuresOf(await cloud.runCheck('room', 'if-due')).s / intervalSecondsOf('room');
-	rates.set('room', repeated + (single('room')['s'] ?? 0) / forecastIntervalSeconds);
+	rates.set(
+		'room',
+		(rates.get('room') ?? 0) + (single('room')['s'] ?? 0) / forecastIntervalSeconds,
+	);
 	for (const [name, rate] of rates) figures.set(`share of a core: ${name}`, { '%': 100 * rate });
 	const total = [...rates.values()].reduce((a, b) => a + b);
 	figures.set('share of a core: all checks', {

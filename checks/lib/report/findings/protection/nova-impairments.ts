@@ -1,6 +1,6 @@
 /**
  * What in Nova ends protection. The check `masakari` passes it on for events, because the check
- * `events` does not list Nova's services, and `room` does not use Consul.
+ * `events` does not list Nova's services, and `room` does not use KV.
  */
 
 import type { TokenFault } from '#core/model/openstack.ts';

@@ -1,13 +1,14 @@
-/** Tests when the process of the check `events` makes another run. */
+/** Tests when the process of a check makes another run. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type EventProcess, waitForNextRun } from '#checks/events/wait.ts';
+import { type CheckProcess, waitForNextRun } from '#checks/repeat-check.ts';
 
-async function nextWith(changes: Partial<EventProcess>) {
+async function nextWith(changes: Partial<CheckProcess>) {
 	const sleeps: number[] = [];
 	const next = await waitForNextRun('OK', {
-		secondsLeft: () => 60,
+		intervalMs: 10_000,
+		remainingMs: () => 60_000,
 		isOutdated: () => false,
 		readAgentOutput: async () => 'OK',
 		sleep: async (ms) => sleeps.push(ms),
@@ -20,8 +21,8 @@ test("the next run begins after Consul's own interval", async () => {
 	assert.deepEqual(await nextWith({}), ['rerun', 10_000]);
 });
 
-const ends: readonly (readonly [string, Partial<EventProcess>])[] = [
-	['its lifetime is over', { secondsLeft: () => 9 }],
+const ends: readonly (readonly [string, Partial<CheckProcess>])[] = [
+	['its lifetime is over', { remainingMs: () => 9000 }],
 	['its executable was replaced', { isOutdated: () => true }],
 	['Consul has another result', { readAgentOutput: async () => 'WARNING' }],
 	['the agent no longer has the check', { readAgentOutput: async () => undefined }],
