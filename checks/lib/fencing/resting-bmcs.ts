@@ -20,11 +20,13 @@ export const healthyBmcsShape = shape.recordOf(
 	}),
 );
 
+/** In a cloud of up to this many hosts, no BMC rests. */
+const maxHostsWithoutTurns = 50;
 /** Each run reads one in this many healthy BMCs, and at least `minTurnSize`. */
-const turnsPerRound = 10;
-const minTurnSize = 50;
+const turnsPerRound = 20;
+const minTurnSize = 25;
 /** An older reading is repeated even out of turn, as after the check was stopped. */
-const maxReadingAgeMs = 3_600_000;
+const maxReadingAgeMs = 2 * 3_600_000;
 /** This many healthy BMCs that fail in one turn suggest a common cause, such as a switch or a password. */
 const commonFailureCount = 2;
 
@@ -51,6 +53,7 @@ export function restingHosts(
 	healthy: HealthyBmcs,
 	{ stored, vectors, self, now }: Circumstances,
 ): ReadonlySet<string> {
+	if (hosts.size <= maxHostsWithoutTurns) return new Set();
 	const progress = stored.annotations['bmcs-read'][self]?.value;
 	const reports = Object.values(stored.bmcs).map(({ value }) => value.faults);
 	// Without a verified identity, a BMC of another host shows only while that host is off.

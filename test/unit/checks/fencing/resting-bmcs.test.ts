@@ -75,11 +75,11 @@ async function openCloud(t: TestContext, { count = 500, hasIdentities = true } =
 	return { hosts, sandbox, bmcs, file, directory, run, last, setDown, faults };
 }
 
-test('each run reads a tenth of the healthy BMCs, ten runs read all, and none of them writes to KV', async (t) => {
+test('each run reads a twentieth of the healthy BMCs, twenty runs read all, and none of them writes to KV', async (t) => {
 	const { run, sandbox, last } = await openCloud(t);
 	const { index } = storedIn(sandbox);
 	const read: string[] = [];
-	for (let i = 0; i < 10; i++) read.push(...(await run()));
+	for (let i = 0; i < 20; i++) read.push(...(await run()));
 	assert.deepEqual([read.length, new Set(read).size], [500, 500]);
 	assert.equal(storedIn(sandbox).index, index);
 	assert.match(last.text, /500 BMCs answer/);
@@ -93,22 +93,22 @@ test('a cloud of 50 hosts has all its BMCs read in each run', async (t) => {
 type Cloud = Awaited<ReturnType<typeof openCloud>>;
 
 const causes: readonly (readonly [string, (cloud: Cloud) => unknown, readings: number])[] = [
-	['it no longer answers the question for its identity', ({ bmcs }) => bmcs.silent.add(other), 51],
-	["it reports another host's identity", ({ bmcs }) => bmcs.ownerOf.set(other, 'n001'), 51],
-	['its host is down', ({ setDown }) => setDown(other), 51],
+	['it no longer answers the question for its identity', ({ bmcs }) => bmcs.silent.add(other), 26],
+	["it reports another host's identity", ({ bmcs }) => bmcs.ownerOf.set(other, 'n001'), 26],
+	['its host is down', ({ setDown }) => setDown(other), 26],
 	[
 		'another controller has found a fault',
 		({ sandbox }) => putInKv(sandbox, 'bmcs/c2', { version: 1, faults: { [other]: 'failed' } }),
-		51,
+		26,
 	],
 	[
 		'the BMCs of its rack refuse the login',
-		({ bmcs, hosts }) => hosts.slice(-20).map((host) => bmcs.refusing.add(host)),
+		({ bmcs, hosts }) => hosts.slice(-40).map((host) => bmcs.refusing.add(host)),
 		500,
 	],
 	['the fencing file has changed', ({ file }) => writeFileSync(file, '# new'), 500],
 	['the record is lost', ({ directory }) => rmSync(join(directory, 'healthy-bmcs.json')), 500],
-	['its last reading is an hour old', ({ sandbox }) => sandbox.advanceSeconds(3300), 500],
+	['its last reading is two hours old', ({ sandbox }) => sandbox.advanceSeconds(6900), 500],
 ];
 
 for (const [cause, happen, readings] of causes) {
@@ -123,7 +123,7 @@ for (const [cause, happen, readings] of causes) {
 test('a BMC that has failed, or is slow, is read in each run until it is mended', async (t) => {
 	const { run, bmcs, faults, last } = await openCloud(t);
 	bmcs.refusing.add('n000');
-	bmcs.slow.add('n010');
+	bmcs.slow.add('n020');
 	for (let i = 0; i < 3; i++) {
 		await run();
 		assert.deepEqual(Object.keys(faults()), ['n000']);
@@ -136,7 +136,7 @@ test('a BMC that has failed, or is slow, is read in each run until it is mended'
 
 test('while a host is down, no BMC rests whose identity is not verified', async (t) => {
 	const { run, setDown } = await openCloud(t, { hasIdentities: false });
-	assert.equal((await run()).length, 50);
+	assert.equal((await run()).length, 25);
 	setDown('n001');
 	assert.equal((await run()).length, 500);
 });
