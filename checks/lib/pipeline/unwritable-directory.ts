@@ -1,6 +1,7 @@
 /** Finds a directory that this controller needs, and cannot write to. */
 
-import { mkdirSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { orNullOnError } from '#core/io/failures.ts';
 import { findFullDirectory } from '#core/io/local-files.ts';
 import { cacheDirProblem } from '#core/io/openstack/token-file.ts';
@@ -11,13 +12,21 @@ export interface UnwritableDirectory {
 	readonly problem?: string;
 }
 
+function canCreate(directory: string): boolean {
+	const parent = dirname(directory);
+	if (!existsSync(parent)) return canCreate(parent);
+	const isWritable = orNullOnError(() => accessSync(parent, constants.W_OK)) !== null;
+	return isWritable && statSync(parent).isDirectory();
+}
+
 export function findUnwritableDirectory(
 	cacheDir: string,
 	env: NodeJS.ProcessEnv,
 ): UnwritableDirectory | null {
 	const full = findFullDirectory(cacheDir, env);
 	if (full !== null) return { directory: full };
-	orNullOnError(() => mkdirSync(cacheDir, { recursive: true, mode: 0o700 }));
+	// The first program that needs it creates it.
+	if (!existsSync(cacheDir) && canCreate(cacheDir)) return null;
 	const problem = cacheDirProblem(cacheDir);
 	return problem === null ? null : { directory: cacheDir, problem };
 }

@@ -162,6 +162,7 @@ function createHost(name: string, index: number, site: Site): RenderedHost {
 		networks: Object.fromEntries(networkEntries),
 		masakari: { endpoint: masakari.url, auth: 'none' },
 		confirm: '8s',
+		cache_dir: 'cache',
 		...waivers,
 		...site.settings,
 		// These tests kill hosts within minutes of each other, which must not close the storm gate.

@@ -325,7 +325,8 @@ function createHost(name: string, role: Host['role'], dir: string, agents: reado
 			);
 			const file = join(dir, 'hostmonitor.yaml');
 			// Probes are off: all hosts share one kernel here, so a refused connection proves nothing.
-			const content = { networks, agent_probe: false, ...waivers, ...settings };
+			// The default `cache_dir` would be shared by all hosts, and only root may create it.
+			const content = { networks, agent_probe: false, cache_dir: 'cache', ...waivers, ...settings };
 			// A check may be reading it.
 			writeFileSync(`${file}.new`, `${JSON.stringify(content, null, '\t')}\n`);
 			renameSync(`${file}.new`, file);
