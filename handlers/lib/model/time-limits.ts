@@ -134,9 +134,9 @@ export const checkLimits = {
 		/** The event program is not started later, so that the deadline never interrupts it. */
 		programStartSeconds: 40,
 		deadlineSeconds: 80,
-		lifetimeSeconds: 150,
+		lifetimeSeconds: 330,
 		interval: '10s',
-		timeout: '4m',
+		timeout: '7m',
 	},
 	room: {
 		...defaultLimits,
