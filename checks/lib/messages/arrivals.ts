@@ -7,17 +7,17 @@ import { run, sentences } from './parts.ts';
 
 export const arrivalsMessage = (
 	name: string,
-	said: Override,
+	said: Override | null,
 	vms: readonly { readonly name: string; readonly source: string }[],
 ): Parts & { readonly fix: string } => ({
 	summary: `${name} is in maintenance, and has just got ${countText(vms.length, 'evacuated VM')}`,
 	evidence: sentences(
 		`From ${nameListText([...new Set(vms.map(({ source }) => source))])}: ${vmNamesText(vms.map((vm) => vm.name))}`,
-		`Maintenance by ${overrideText(said)}`,
+		said && `Maintenance by ${overrideText(said)}`,
 	),
 	outlook: `They go down with ${name}, and would not be evacuated again.`,
 	...run(
-		`tell ${said.who} to move them away before the work goes on. To keep further VMs away`,
+		`tell ${said?.who ?? 'whoever works on it'} to move them away before the work goes on. To keep further VMs away`,
 		fixes.disableInNova({ names: [name] }),
 	),
 	more: fixes.explain({ name }),

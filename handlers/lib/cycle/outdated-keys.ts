@@ -93,6 +93,10 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 				vmListOf(host, stored) !== stored.annotations['must-run'][host]?.value &&
 				needsVmList(watch, host),
 		),
+		...outdatedOfKind(
+			'maintenance-vms',
+			(_, host) => evaluateHost(host, world).maintenance !== null,
+		),
 		// The search in Nova for VMs that were stopped while no controller observed the hosts.
 		...outdatedOfKind('vm-sweep', (sweep) => !isSweepOver(sweep, now)),
 		// An operator's declaration that the host is off. The command writes it just before its

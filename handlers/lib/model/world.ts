@@ -316,3 +316,12 @@ export const missingNetworksOf = ({ host, vector }: HostFacts, { snapshots }: Wo
 			vector[network] !== 'up' &&
 			addressIn(snapshots[network] ?? emptySnapshot, host) !== undefined,
 	);
+
+/** Returns the hosts that are in a maintenance of hostmonitor's, or in `consul maint`. */
+export const hostsInMaintenance = ({ stored, snapshots, now }: World): Set<string> =>
+	new Set([
+		...Object.entries(stored.maintenance).flatMap(([host, { value }]) =>
+			isInForce(value, now) ? host : [],
+		),
+		...Object.values(snapshots).flatMap(({ maintenance }) => maintenance),
+	]);

@@ -42,11 +42,9 @@ export function migrateLive(nova: VirtualNova, vm: VirtualVm, to: string, second
 			time.after(pollSeconds, poll);
 			return;
 		}
-		nova.touchAction(vm, request, { hasFailed: state === 'failed' });
 		journal.emit('change', from);
 		journal.emit('happening', `migration-${state}`, from);
 	};
-	const request = nova.logAction(vm, 'live-migration', 'admin');
 	nova.update(vm, { task: 'migrating' });
 	time.after(pollSeconds, poll);
 }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { forget } from '#cli/operate/forget.ts';
+import { pause, resume } from '#cli/operate/overrides.ts';
 import { returnHost } from '#cli/operate/return.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';
@@ -158,6 +159,20 @@ test('a host that is reinstalled after its evacuation causes no alert, and its f
 	cloud.machine(vm.host).stopFor('hung', 60);
 	await wait(400);
 	assert.deepEqual([vm.copies.size, pages()], [1, []]);
+});
+
+test('a start that has waited for a held host pages once the evacuation has left its VM stopped', async () => {
+	const { cloud, own, run, wait, until, pages } = await startCloud();
+	const vm = own[0] ?? assert.fail();
+	requestOnVm(cloud.nova, vm, 'stop', 'owner');
+	await run(pause, '--reason work');
+	await wait(30);
+	cloud.machine('n01').enter('off');
+	requestOnVm(cloud.nova, vm, 'start', 'owner');
+	await wait(400);
+	await run(resume, '--yes');
+	await until(() => pages().length > 0);
+	assert.deepEqual([vm.status, vm.host === 'n01'], ['SHUTOFF', false]);
 });
 
 test('a host that was reinstalled without forget causes no alert', async () => {

@@ -73,6 +73,22 @@ for (const [how, arrive] of Object.entries(arrivals))
 			assert.ok(cloud.masakari.rows.every(({ host }) => host !== 'n02'));
 		});
 
+const furtherOrders: Readonly<Record<string, (story: Story) => unknown>> = {
+	'the maintenance is renewed': ({ run }) => run(maintenance, 'n02 --reason longer --for 9h'),
+	"Nova's clock is behind": ({ cloud }) => Object.assign(cloud.nova, { clockErrorSeconds: -300 }),
+};
+for (const [what, happen] of Object.entries(furtherOrders))
+	test(`a VM that came later pages also if ${what}`, async () => {
+		const story = await inMaintenance();
+		await happen(story);
+		story.cloud.nova.addVm('n02');
+		await happen(story);
+		await story.wait(200);
+		story.cloud.machine('n02').enter('off');
+		await story.wait(600);
+		assert.deepEqual(told(story), ['critical vms-down']);
+	});
+
 test('a host in maintenance with only its own VMs pages nobody, and is one line of status', async () => {
 	const { cloud, run, wait, pages } = await inMaintenance();
 	cloud.machine('n02').shutDown('off');
@@ -185,7 +201,7 @@ for (const hosts of [['n01'], ['n01', 'n02', 'n03']])
 		);
 	});
 
-test('a repaired host that lacks its tenant network is neither called back nor returned, until it has it', async () => {
+test('a repaired host that lacks its tenant network is told as such, and not returned until it has it', async () => {
 	const story = await startCloud();
 	const { cloud, run, wait, until, events } = story;
 	cloud.machine('n01').fail('hung', 20);
@@ -194,9 +210,13 @@ test('a repaired host that lacks its tenant network is neither called back nor r
 	cloud.machine('n01').enter('booting');
 	await wait(400);
 	const { ok, text } = await run(returnHost, 'n01');
-	assert.deepEqual([ok, cloud.nova.isSchedulable('n01'), events.length], [false, false, 1]);
+	assert.deepEqual([ok, cloud.nova.isSchedulable('n01'), events.length], [false, false, 2]);
+	assert.match(
+		events[1]?.text ?? '',
+		/^n01 has booted, but is not up on the tenant network[^:]*: repair its networks\.$/,
+	);
 	assert.match(text, /not up on the tenant network/);
 	setLink(story, ['n01'], 'tenant', true);
-	await until(() => events.length > 1);
-	assert.match(events[1]?.text ?? '', /run: hostmonitor return n01/);
+	await until(() => events.length > 2);
+	assert.match(events[2]?.text ?? '', /run: hostmonitor return n01/);
 });

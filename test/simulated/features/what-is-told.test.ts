@@ -98,7 +98,7 @@ for (const fault of ['off', 'hung'] as const)
 		);
 		assert.deepEqual(statuses, ['failed', 'failed', 'failed']);
 		assert.deepEqual(
-			pages().map(({ code, group }) => [code, group?.hosts]),
+			pages().map(({ code, group }) => [code, group?.hosts.toSorted()]),
 			[['recovery-failed', hosts]],
 		);
 		cloud.nova.fullHosts = new Set();
@@ -109,6 +109,19 @@ for (const fault of ['off', 'hung'] as const)
 			['critical', 'info'],
 		);
 	});
+
+test('a host that waited for its retry in such a page gets its own, if that leaves its VMs stopped', async () => {
+	const otherSettings = { storm: { at_once: 10, per_hour: 10 } };
+	const { cloud, until, wait, pages } = await startCloud({ hostCount: 24, otherSettings });
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	await wait(100);
+	for (const host of rack) cloud.machine(host).enter('off');
+	await until(() => pages().length > 0);
+	assert.match(pages()[0]?.text ?? '', /Masakari has yet to retry n0\d/);
+	cloud.nova.fullHosts = new Set();
+	await wait(900);
+	assert.match(pages()[1]?.text ?? '', /VMs have moved but are stopped/);
+});
 
 test('acknowledge says that it stops evacuate_vms', async () => {
 	const { run } = await withoutRoom(['n01']);

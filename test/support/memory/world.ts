@@ -238,6 +238,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			'no-spare': {},
 			evacuated: {},
 			'old-copies': {},
+			'maintenance-vms': {},
 			outages: {},
 			'service-names': {},
 			'vm-sweep': {},

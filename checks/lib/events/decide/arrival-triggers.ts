@@ -5,7 +5,7 @@
 
 import { isShutdownMaintenance } from '#core/decide/host/shutdown.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import { vmLists } from '#core/model/stored-vm-lists.ts';
+import { newcomersAmong, vmLists } from '#core/model/stored-vm-lists.ts';
 import { movedVmsOf } from '#core/model/vm-list.ts';
 import { hostByNovaName } from '#core/vms/decide/stray-guests.ts';
 import { arrivalsMessage } from '../../messages/arrivals.ts';
@@ -24,29 +24,27 @@ export const isAboutArrivals = (event: Pick<QueuedEvent, 'code' | 'level' | 'hos
 const minDurationMs = 20_000;
 
 export function arrivalTriggers({ world }: Plan): EventTrigger[] {
-	const { stored, now } = world;
-	const firstBegan = Math.min(...Object.values(stored.maintenance).map(({ value }) => value.at));
-	const moved = vmLists(stored).flatMap(([, list]) => {
-		const { name: source, running_at: arrivedBy = now } = list;
-		return arrivedBy > firstBegan
-			? movedVmsOf(list).map((vm) => ({ ...vm, source, arrivedBy }))
-			: [];
-	});
+	const { stored } = world;
+	if (Object.keys(stored.annotations['maintenance-vms']).length === 0) return [];
+	const moved = vmLists(stored).flatMap(([, list]) =>
+		movedVmsOf(list).map((vm) => ({ ...vm, source: list.name })),
+	);
 	return [...new Set(moved.flatMap(({ on }) => on ?? []))].flatMap((destination) => {
 		const facts = hostByNovaName(destination, world);
-		const { maintenance } = facts ?? {};
-		if (facts?.verdict !== 'none' || maintenance?.kind !== 'maintenance') return [];
-		const { said } = maintenance;
-		const vms = moved.filter(({ on, arrivedBy }) => on === destination && arrivedBy > said.at);
+		if (facts?.verdict !== 'none' || !facts.maintenance) return [];
+		const { host, maintenance } = facts;
+		const vms = newcomersAmong(
+			moved.filter(({ on }) => on === destination),
+			host,
+			stored,
+		);
 		if (vms.length === 0 || isShutdownMaintenance(maintenance)) return [];
-		const message = arrivalsMessage(destination, said, vms);
-		const found = {
-			...message,
-			code,
-			level: levels.warning,
-			host: facts.host,
-			text: lineOf(message),
-		} as const;
-		return { ...triggerOf('host-waits', [facts.host, code, said.at], found), minDurationMs };
+		const message = arrivalsMessage(
+			destination,
+			'said' in maintenance ? maintenance.said : null,
+			vms,
+		);
+		const found = { ...message, code, level: levels.warning, host, text: lineOf(message) } as const;
+		return { ...triggerOf('host-waits', [host, code], found), minDurationMs };
 	});
 }

@@ -1,6 +1,7 @@
 /** The triggers of good news: a host has been evacuated, or is up again. */
 
 import { withRefences } from '#core/decide/fencing/early-return.ts';
+import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { lastClosedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import {
@@ -20,7 +21,7 @@ import {
 } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { mayStopMovedVm, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
-import type { World } from '#core/model/world.ts';
+import { missingNetworksOf, type World } from '#core/model/world.ts';
 import { haveVmsMoved, recordedStageOf } from '#core/vms/decide/stage.ts';
 import { eventMessages } from '../../messages/events.ts';
 import { unservedVmsText } from '../../messages/lost-network.ts';
@@ -29,6 +30,7 @@ import { recoveredWording, wasPoweredOff } from '../../messages/recovery-summary
 import { otherDamageText, vmOutcomeText } from '../../messages/vms.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
 import { finding } from '../../report/findings/findings.ts';
+import { minLossSeconds } from '../../report/findings/hosts/lost-networks.ts';
 import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
 import { hostsFailedAt, hostsRecoveredAt } from './failed-together.ts';
 import { isFailed, oldCopiesWaitMs } from './host-summary.ts';
@@ -130,11 +132,23 @@ function backTriggers(host: string, record: ClosedIncident, { plan, findings, ho
 	const trigger =
 		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
 	if (trigger.level !== 'critical' && mayHaveHarmedVms(host, world.stored)) return [];
-	// This news invites `return`.
-	if (trigger === back && hosts.summaryOf(host).lacksNetwork) return [];
-	const minDurationMs = oldCopiesWaitMs(host, world);
 	const failedWith = () => hostsRecoveredAt(failureTimeMs(record), world.stored);
-	return [{ ...trigger, minDurationMs, failedWith, host, actor: attempt.controller }];
+	const news = { ...trigger, failedWith, host, actor: attempt.controller };
+	const { lacksNetwork, unreturned } = hosts.summaryOf(host);
+	if (trigger !== back || !lacksNetwork)
+		return [{ ...news, minDurationMs: oldCopiesWaitMs(host, world) }];
+	// The usual news would invite `return`. A host that is in service has `left-alone` instead.
+	if (!unreturned || isFailed(host, plan)) return [];
+	const missing = missingNetworksOf(plan.hosts.get(host) ?? evaluateHost(host, world), world);
+	const message = eventMessages.hostLacksNetworks(host, missing);
+	return [
+		{
+			...news,
+			...message,
+			about: [...news.about, 'degraded'],
+			minDurationMs: minLossSeconds * 1000,
+		},
+	];
 }
 
 /** Tells of a host that is back if hostmonitor has started its VMs, or if some are harmed without an alarm. */

@@ -70,10 +70,11 @@ export function withAlarmsTiedToOutages(queue: EventQueue): EventQueue {
  * that their disks need a decision, because Nova is asked about those only once that hold has ended.
  */
 function wasAlreadyAnnounced(
-	{ kind, level, code, group }: GroupEvent,
+	{ kind, level, code, group, is_about_moved_vms }: GroupEvent,
 	trigger: EventTrigger,
 ): boolean {
 	if (kind !== trigger.kind || (code === 'left-alone' && trigger.code !== code)) return false;
+	if (trigger.isAboutMovedVms && code !== null && !is_about_moved_vms) return false;
 	// An event without a code replaces all those of its kind for which the queue had no space.
 	if (kind !== 'host-waits')
 		return level === trigger.level && (code === null || code === trigger.code);

@@ -49,6 +49,13 @@ function isTold(trigger: EventTrigger, last: QueuedEvent | undefined, vms: VmLis
 	return last.code === 'evacuated-twice' && downVmsOf(vms).every(({ id }) => strays.has(id));
 }
 
+/** Returns the host's last event since the last of its VMs went down, if that is a page which says so. */
+function pageAboutDownVms(name: string, vms: VmList | undefined, queue: EventQueue) {
+	const downAt = downVmsOf(vms).map(({ since = vms?.at ?? 0 }) => since);
+	const [last] = downAt.length > 0 ? eventsAbout(name, Math.max(...downAt), queue) : [];
+	return last?.level === 'critical' && !saysThatVmsRun(last.code) ? last : undefined;
+}
+
 /**
  * Whether a page stands about the very VMs of this trigger. An operator who answers it with a maintenance,
  * and reboots the host, begins a new outage of the host, but not of those VMs.
@@ -58,16 +65,13 @@ function areVmsPaged(
 	name: string,
 	vms: VmList | undefined,
 	queue: EventQueue,
-) {
-	if (code !== 'vms-stopped' && code !== 'vms-down') return false;
-	const downAt = downVmsOf(vms).map(({ since = vms?.at ?? 0 }) => since);
-	const lastDownAt = downAt.length > 0 ? Math.max(...downAt) : Infinity;
-	const [last] = eventsAbout(name, lastDownAt, queue);
-	if (last?.level !== 'critical' || saysThatVmsRun(last.code)) return false;
-	if (level === 'warning') return code === 'vms-down';
-	// While that page is queued, its own key keeps this trigger from causing another.
-	const isOfEarlierOutage = lastDownAt < (vms?.at ?? 0) && isLapsedAlarm(last);
-	return kind === 'host-back' && last.code === code && isOfEarlierOutage;
+): boolean {
+	// While the host is down, its maintenance turns their alarm into a warning.
+	if (code === 'vms-down' && level === 'warning') return !!pageAboutDownVms(name, vms, queue);
+	if (code !== 'vms-stopped' || kind !== 'host-back' || level !== 'critical') return false;
+	// Once it is back, they are stopped as before. While their page is queued, its key prevents another.
+	const page = downVmsOf(vms).every(({ since }) => since) && pageAboutDownVms(name, vms, queue);
+	return !!page && page.code === code && isLapsedAlarm(page);
 }
 
 /** Returns the triggers for those hosts of a trigger about VMs for which it is news. */

@@ -85,8 +85,10 @@ export async function recordEarlyReturn(
 	await storeReturn(host, incident, foundReturn(host, incident, stored, now), stored, context);
 }
 
-/** The alert waits this long for the BMC. The check `fencing` may be at the device before us. */
-const maxRefutationMs = 2 * timersMs.bmcResponse;
+/** The alert waits this long for the BMC, because the check `fencing` may be at the device before us. */
+const primaryMs = 2 * timersMs.bmcResponse;
+/** Then a PDU gets its turn. */
+const maxRefutationMs = primaryMs + timersMs.bmcResponse / 2;
 
 /**
  * Reads the BMC, and stores the return unless the BMC says in time that the host is off. If it has not
@@ -107,7 +109,7 @@ export async function recordUnlessRefuted(
 	const release = await takeSeriesLock(host, 0, context);
 	if (!release) return;
 	try {
-		const reading = fence.readPower(host);
+		const reading = fence.readPower(host, undefined, { primaryMs });
 		const [hasEnded, answer] = await Promise.all([
 			hasEvacuationEnded(incident, context),
 			Promise.race([reading, clock.sleep(maxRefutationMs).then(() => null)]),

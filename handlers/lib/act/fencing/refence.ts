@@ -155,7 +155,7 @@ export async function runRefenceRound(
 	if (!committed || !isSameRound(committed, job)) return;
 	const incident = incidents[host]?.value;
 	const name = incident?.name ?? host;
-	const record = (update: (current: EarlyReturn) => EarlyReturn) =>
+	const record = (update: (current: EarlyReturn) => EarlyReturn | null) =>
 		updateAnnotation(kv, 'early-return', host, (current) =>
 			current && isSameRound(current, job) ? update(current) : current,
 		);
@@ -165,7 +165,11 @@ export async function runRefenceRound(
 	if (job.action === 'read') {
 		const reading = await whileLeased(context, renew, begunReading ?? fence.readPower(host));
 		log('info', journalTexts.powerRead(reading.kind), { host });
-		await record((current) => withRefenceReading(current, reading, clock.now()));
+		// Only gossip has shown this return, and the BMC refutes it, though late.
+		const isRefuted = begunReading && reading.kind === 'off' && job.round === 1;
+		await record((current) =>
+			isRefuted ? null : withRefenceReading(current, reading, clock.now()),
+		);
 		return;
 	}
 	if (job.action === 'block') {

@@ -22,6 +22,8 @@ interface ReadOptions {
 	readonly isRoutine?: boolean;
 	/** Further time for the fallback. Without it, the primary outlets get only half of the call's limit. */
 	readonly fallbackMs?: number;
+	/** Instead of that half: the time of the primary outlets, if there is a fallback. */
+	readonly primaryMs?: number;
 	/** Called for each agent that has answered, with the start and end of its run. */
 	readonly onAnswer?: (run: Period) => void;
 }
@@ -248,10 +250,10 @@ export function powerControl(
 			const call = { ...unlimited, ...options, rank, endsAt: startedAt + limitMs / 1000 };
 			if (setup.readsAllOutlets) return readBoth(outlets, call);
 			if (outlets.fallback.length === 0) return readOutlets(outlets.primary, call);
-			const { fallbackMs = 0 } = options;
+			const { fallbackMs = 0, primaryMs = limitMs / 2 } = options;
 			const first = await readOutlets(outlets.primary, {
 				...call,
-				endsAt: fallbackMs > 0 ? call.endsAt : startedAt + limitMs / 2000,
+				endsAt: fallbackMs > 0 ? call.endsAt : startedAt + primaryMs / 1000,
 				sharesWait: !options.isRoutine && fallbackMs === 0,
 				timeoutMs: hostsWithFailedPrimary.has(host)
 					? Math.min(timeoutMs, timersMs.bmcResponse)

@@ -36,8 +36,6 @@ const startingActions = [
  */
 const overridingActions = ['evacuate', 'rebuild', 'resetState'];
 
-const arrivingActions = ['create', 'evacuate', 'live-migration', 'migrate', 'resize', 'unshelve'];
-
 /**
  * Why a VM does not run. `nova` means that nobody asked for the stop: nova-compute found the guest
  * not running, as it does after a boot of the host, or after a shutdown from within the guest.
@@ -92,10 +90,6 @@ export const isStartedSince = (log: ActionLog, outageAt: EpochMs): boolean =>
 		({ name, at = Infinity, hasFailed }) =>
 			startingActions.includes(name) && !hasFailed && at >= outageAt,
 	);
-
-/** Returns when the VM last came to another host, or undefined if the log does not show that. */
-export const lastArrivalIn = (log: ActionLog): EpochMs | undefined =>
-	log.find(({ name, hasFailed }) => arrivingActions.includes(name) && !hasFailed)?.at;
 
 /**
  * Whether Masakari has sent any of the VM's last `lastCount` evacuations. Masakari locks a VM just

@@ -37,8 +37,6 @@ export interface Circumstances {
 	readonly lostAt: EpochMs;
 	/** Set if we have blocked the host in Ceph in this outage: when its incident was opened. */
 	readonly blockedAt?: EpochMs | undefined;
-	/** An operator has put the host into maintenance, so it matters when each VM came to it. */
-	readonly isInMaintenance?: boolean;
 	/** Whether the host that has this name in Nova is proven to be off now. */
 	readonly isHostOff: (name: string) => boolean;
 	/** Whether a request that was sent then may still wait in a host's queue. */

@@ -20,20 +20,9 @@ import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import {
-	isInMigration,
-	isStoppedOrBroken,
-	type VmCondition,
-	vmConditionOf,
-} from '../../model/vm-condition.ts';
+import { isStoppedOrBroken, type VmCondition, vmConditionOf } from '../../model/vm-condition.ts';
 import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts';
-import {
-	isStartedSince,
-	isStoppedAfterRetry,
-	lastArrivalIn,
-	type StopCause,
-	stopCauseIn,
-} from './action-log.ts';
+import { isStartedSince, isStoppedAfterRetry, type StopCause, stopCauseIn } from './action-log.ts';
 import { isStopJudged, type StopVerdict } from './boot-evidence.ts';
 import { type Circumstances, namedVmOf, type VmReading } from './reading.ts';
 
@@ -254,12 +243,12 @@ const isUnprotected = (
 	!trueMetadataKeys?.includes(requiredHaKey) &&
 	!reading.evacuations.some(({ vm }) => vm === id);
 
-/** Nova's own date of a VM's arrival omits a live migration. One that is under way leads off the host. */
-function arrivalOf(vm: Vm, { isInMaintenance, reading }: Evidence): EpochMs | undefined {
-	if (!isInMaintenance) return undefined;
-	const logged = !isInMigration(vm) && lastArrivalIn(reading.logs.get(vm.id) ?? []);
-	return Math.max(vm.arrivedAt ?? 1, logged || 0);
-}
+/**
+ * Whether the owner's start has only just come, or has met the evacuation. A VM whose start has waited for a
+ * held host is in that host's alert, and so has to run like any other.
+ */
+const isStartRecent = ({ list, recovery, now }: Evidence): boolean =>
+	list.back_at === undefined && (recovery !== 'none' || now - list.at < timersMs.stormWindow);
 
 /** Returns a VM after a reading. One that the reading does not cover stays as it is. */
 export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: Evidence): ListedVm {
@@ -292,11 +281,9 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 		evidence.reading.evacuations.some((record) => record.vm === id && hasFailed(record));
 	// Nova still shows the fault of the first attempt for a VM that Masakari has stopped.
 	const fault = !isStoppedByMasakari && faultOf(vm, judgement.state, evidence.reading);
-	const arrived_at = onHost && (last.arrived_at ?? arrivalOf(vm, evidence));
 	return {
 		...namedVmOf(vm),
-		...(arrived_at && { arrived_at }),
-		...(last.was_stopped && { was_stopped: true }),
+		...(last.was_stopped && (!onHost || isStartRecent(evidence)) && { was_stopped: true }),
 		...(project && { project }),
 		...judgement,
 		status,

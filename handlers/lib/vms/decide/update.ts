@@ -120,14 +120,11 @@ export function logsToRead(
 	const mayBeLeftLocked = ({ id }: Vm) =>
 		searchesLocks(list, circumstances) ||
 		(circumstances.recovery === 'over' && !list.locked?.some((vm) => vm.id === id));
-	const lacksArrival = ({ id }: Vm) =>
-		circumstances.isInMaintenance && unsettled.has(id) && !unsettled.get(id)?.arrived_at;
 	const vms = [
 		...reading.onHost.filter(mayBeCutOff),
 		...running.filter(mayBeStarted),
 		...allVmsIn(reading).filter(mayHaveNewStop),
 		...allVmsIn(reading).filter((vm) => vm.isLocked && mayBeLeftLocked(vm)),
-		...reading.onHost.filter(lacksArrival),
 	];
 	const isLost = circumstances.now >= circumstances.lostAt;
 	const records = isLost ? uncountedRecords(list, reading.evacuations) : [];

@@ -72,7 +72,7 @@ function readNames(world: World, context: Context): Promise<MasakariFacts> {
  * `incident` replaces the stored one, if the caller has read a newer status from Masakari.
  */
 export async function readVmList(
-	{ facts: { host, maintenance }, list: last }: ListToRead,
+	{ facts: { host }, list: last }: ListToRead,
 	world: World,
 	context: Context,
 	incident: Incident | undefined = recoveryOf(host, last, world.stored)?.record,
@@ -88,7 +88,6 @@ export async function readVmList(
 		blockedAt: blockedAtOf(host, incident, last, world),
 		recovery: progressOf(incident),
 		lostAt,
-		isInMaintenance: maintenance?.kind === 'maintenance',
 		isHostOff,
 		requiredHaKey: world.settings.requiredHaKey,
 		mayStillArrive: (sentAt: EpochMs) => mayStillArrive(sentAt, host, world),

@@ -82,7 +82,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		runForHostsThatAreOff,
 	],
 	[
-		/only (?:if|once) you have seen that \S+ has no power|only if \S+ is (powered )?off/,
+		/(?:only if|only once|disks, and) you have seen that \S+ has no power|only if \S+ is (powered )?off/,
 		onlyIf(isOff),
 	],
 	[/unless its VMs work/, onlyIf(({ nova }, host) => !nova.canWrite(host))],

@@ -15,7 +15,13 @@ import { deadWatches } from '#core/decide/watches.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { gateCodes } from '#core/model/hold.ts';
 import { escapeForKey, hostIdOf } from '#core/model/names.ts';
-import { isInForce, pausesInForce, type Stored, type World } from '#core/model/world.ts';
+import {
+	hostsInMaintenance,
+	isInForce,
+	pausesInForce,
+	type Stored,
+	type World,
+} from '#core/model/world.ts';
 import { problemsOfReturnedHosts } from '#core/vms/decide/problems.ts';
 import { recordedStageOf } from '#core/vms/decide/stage.ts';
 import { lastHubGap } from '#core/vms/decide/unobserved.ts';
@@ -250,19 +256,12 @@ export interface MonitoredCounts {
 
 /** Returns the counts that the check prints if it has no findings. */
 export function countMonitored({ world }: Plan): MonitoredCounts {
-	const { settings, snapshots, stored, now } = world;
+	const { settings, snapshots } = world;
 	const allSnapshots = Object.values(snapshots);
 	const hosts = new Set(
 		allSnapshots.flatMap(({ up, down }) => [...Object.keys(up), ...Object.keys(down)]),
 	);
-	const maintenancesInForce = Object.entries(stored.maintenance).filter(([, { value }]) =>
-		isInForce(value, now),
-	);
-	const maintenanceHosts = new Set([
-		...allSnapshots.flatMap((s) => s.maintenance),
-		...maintenancesInForce.map(([host]) => host),
-	]);
-	const inMaintenance = [...maintenanceHosts].filter((host) => hosts.has(host)).length;
+	const inMaintenance = [...hostsInMaintenance(world)].filter((host) => hosts.has(host)).length;
 	const isActing = settings.mode === 'act';
 	return { hosts: hosts.size, networks: settings.networks.length, inMaintenance, isActing };
 }

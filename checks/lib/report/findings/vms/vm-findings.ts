@@ -11,7 +11,13 @@ import { isShutdownMaintenance } from '#core/decide/host/shutdown.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { isEvacuating, isStillForcedDown, nonPowerProofOf } from '#core/model/incident.ts';
-import { mayHaveDownVms, type Recovery, recoveryOf, vmLists } from '#core/model/stored-vm-lists.ts';
+import {
+	mayHaveDownVms,
+	newcomersAmong,
+	type Recovery,
+	recoveryOf,
+	vmLists,
+} from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import {
 	downSinceMs,
@@ -56,9 +62,8 @@ const isInMaintenance = ({ maintenance }: HostFacts): boolean =>
 	maintenance !== null && !isShutdownMaintenance(maintenance);
 
 /** Whether VMs are down that came to the host after its maintenance began. Its operator has not planned for those. */
-const hasDownNewcomers = ({ facts: { maintenance }, list }: Outage): boolean =>
-	maintenance?.kind === 'maintenance' &&
-	downVmsOf(list).some(({ arrived_at = 0 }) => arrived_at > maintenance.said.at);
+const hasDownNewcomers = ({ facts, list, world }: Outage): boolean =>
+	newcomersAmong(downVmsOf(list), facts.host, world.stored).length > 0;
 
 const isCoveredByMaintenance = (outage: Outage): boolean =>
 	isInMaintenance(outage.facts) && !hasDownNewcomers(outage);

@@ -1,0 +1,39 @@
+/**
+ * Notes which VMs a host has when its maintenance begins. Nova knows nothing of a maintenance, and may send
+ * further VMs, for whose outage the operator has not planned. The note outlasts a renewal, and a colleague's
+ * further maintenance. No recovery depends on it.
+ */
+
+import type { Context } from '../../context.ts';
+import { putAnnotation } from '../../kv/store.ts';
+import type { ComputeService } from '../../model/openstack.ts';
+import { fromRandomStart, mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
+import { vmLists } from '../../model/stored-vm-lists.ts';
+import { movedVmsOf } from '../../model/vm-list.ts';
+import type { Stored } from '../../model/world.ts';
+
+/** One run notes this many hosts, because listing VMs is expensive for Nova. Later runs take the others. */
+const maxHostsAtOnce = 16;
+
+/** `services` are those of the hosts in maintenance. A request that fails leaves its host to a later run. */
+export async function noteVmsInMaintenance(
+	services: readonly (readonly [host: string, service: ComputeService])[],
+	stored: Stored,
+	context: Pick<Context, 'kv' | 'nova' | 'clock'>,
+): Promise<void> {
+	const unnoted = services.filter(([host]) => !stored.annotations['maintenance-vms'][host]);
+	const due = fromRandomStart(maxHostsAtOnce, unnoted, context.clock.random).slice(
+		0,
+		maxHostsAtOnce,
+	);
+	await mapWithLimit(due, maxParallelRequests, async ([host, { host: name }]) => {
+		const onHost = await context.nova?.readVms(name);
+		if (!onHost?.ok) return;
+		// A list goes on naming an evacuated VM's destination after that VM has been moved away.
+		const earlier = vmLists(stored).flatMap(([, list]) =>
+			movedVmsOf(list).filter(({ on }) => on === name),
+		);
+		const ids = [...new Set([...onHost.value, ...earlier].map(({ id }) => id))];
+		await putAnnotation(context, stored, 'maintenance-vms', host, { version: 1, ids });
+	});
+}
