@@ -146,7 +146,7 @@ export const blockScenarios: readonly Scenario[] = [
 		until: 850,
 		script: withoutBmcs((cloud) => {
 			rackFails(cloud);
-			cloud.nova.forecast = { n01: true, n02: true, n03: false };
+			cloud.nova.forecast = Object.fromEntries(rack.map((host, index) => [host, index < 2]));
 		}),
 		expected: rack.slice(0, 2).map((host) => [host, 100, 600]),
 		blocked: rack.slice(0, 2),
