@@ -5,7 +5,6 @@
 
 import { hostMatcher } from '#core/model/host-match.ts';
 import { hostIdOf } from '#core/model/names.ts';
-import type { Cloud } from './cloud.ts';
 import {
 	createContext,
 	type ForecastContext,
@@ -58,9 +57,13 @@ export function admitHosts(hosts: readonly string[], context: ForecastContext) {
 	return { admitted, steps: countSteps() };
 }
 
-/** Returns, for each name of a request, the hosts that Nova has under that name, whatever their domains. */
-function hostsByRequestedName(names: readonly string[], { hosts }: Cloud) {
-	const nameOf = new Map(hosts.map(({ name }) => [hostIdOf(name), name]));
+/**
+ * Returns, for each name of a request, the hosts that Nova has under that name, whatever their domains.
+ * The list of hypervisors is cached for hours, and may lack a host that has VMs.
+ */
+function hostsByRequestedName(names: readonly string[], { cloud, vmsOn }: ForecastContext) {
+	const known = [...vmsOn.keys(), ...cloud.hosts.map(({ name }) => name)];
+	const nameOf = new Map(known.map((name) => [hostIdOf(name), name]));
 	const match = hostMatcher(new Set(nameOf.keys()));
 	return new Map(names.map((name) => [name, match(name).flatMap((id) => nameOf.get(id) ?? [])]));
 }
@@ -80,9 +83,11 @@ export function downHostsThatFit(
 	requested: readonly string[],
 	listed: ForecastContext,
 ): Record<string, boolean> {
-	const hostsOf = hostsByRequestedName(requested, listed.cloud);
-	const context = withHostsDown(new Set([...hostsOf.values()].flat()), listed);
-	const down = context.cloud.hosts.flatMap(({ name, isUp }) => (isUp ? [] : [name])).sort();
+	const hostsOf = hostsByRequestedName(requested, listed);
+	const failed = new Set([...hostsOf.values()].flat());
+	const context = withHostsDown(failed, listed);
+	const downInNova = listed.cloud.hosts.flatMap(({ name, isUp }) => (isUp ? [] : [name]));
+	const down = [...new Set([...failed, ...downInNova])].sort();
 	// A host whose VMs do not even fit alone would only prolong the search.
 	const candidates = down.filter((host) =>
 		refusedCountsByOrder([host], 0, context).every((count) => count === 0),

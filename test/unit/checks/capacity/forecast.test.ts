@@ -335,6 +335,12 @@ test('a host that is requested with another domain gets the answer of the host i
 	assert.deepEqual(down_hosts_fit, { n1: false, 'n1.example.org': false });
 });
 
+test("the VMs of a host count even if Nova's list of hypervisors lacks that host", () => {
+	const cloud = cloudOf([host('up', 4)], [vm('a', 5, { host: 'n2' }), vm('b', 1, { host: 'n3' })]);
+	const { down_hosts_fit } = forecastCloud(cloud, ['n2', 'n3', 'n4']);
+	assert.deepEqual(down_hosts_fit, { n2: false, n3: true, n4: true });
+});
+
 /** Admits a third of the hosts, each of which has 20 VMs with 124 GB. */
 function admitThirdOf(hostCount: number, freeGb: number) {
 	const names = Array.from({ length: hostCount }, (_, i) => `n${i}`);
