@@ -26,7 +26,13 @@ import {
 	parseServiceStates,
 	placedVmOf,
 } from './answers.ts';
-import type { Cloud, PlacedVm, Segment, ServerGroup } from './forecast/cloud.ts';
+import {
+	type Cloud,
+	type PlacedVm,
+	type Segment,
+	type ServerGroup,
+	usesReservedHosts,
+} from './forecast/cloud.ts';
 
 /**
  * Roles that may list all projects. The manual has operators add the second one to Nova's
@@ -242,7 +248,10 @@ export async function readHostStates(client: Client) {
 	};
 }
 
-/** The hosts of a segment are not listed again if `recentLists` has them. */
+/**
+ * The hosts of a segment are not listed again if `recentLists` has them, unless its method uses reserved
+ * hosts: where VMs go then depends on flags that an operator or a recovery may just have changed.
+ */
 export async function readMasakari(
 	client: Client,
 	recentLists: HostLists | null,
@@ -252,7 +261,7 @@ export async function readMasakari(
 	const { items } = await readAllPages(getList, '/segments', {}, parseSegments);
 	for (const { uuid, recoveryMethod = 'auto' } of items.filter(({ enabled }) => enabled)) {
 		const listed =
-			recentLists?.get(uuid) ??
+			(usesReservedHosts(recoveryMethod) ? undefined : recentLists?.get(uuid)) ??
 			(await readAllPages(getList, `/segments/${uuid}/hosts`, {}, parseHosts)).items;
 		const hosts = listed
 			.filter(({ on_maintenance }) => !on_maintenance)

@@ -67,6 +67,9 @@ export interface Segment {
 	readonly hosts: readonly { readonly name: string; readonly reserved: boolean }[];
 }
 
+export const usesReservedHosts = (method: string | undefined): boolean =>
+	method === 'reserved_host' || method === 'rh_priority';
+
 export interface Cloud {
 	readonly hosts: readonly Host[];
 	/** Sorted by age, oldest first. */

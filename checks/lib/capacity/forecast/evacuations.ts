@@ -8,6 +8,7 @@ import {
 	inEvacuationOrder,
 	type PlacedVm,
 	skipReason,
+	usesReservedHosts,
 	vmsByHost,
 } from './cloud.ts';
 import { withSchedulerResources } from './resources.ts';
@@ -68,7 +69,7 @@ function reservedHostFor(
 	{ cloud, segmentOf, upHosts }: ForecastContext,
 ): Host[] | undefined {
 	const { method, hosts = [] } = segmentOf.get(host) ?? {};
-	if (method !== 'reserved_host' && method !== 'rh_priority') return undefined;
+	if (!usesReservedHosts(method)) return undefined;
 	const first = hosts.find(({ name, reserved }) => reserved && !taken.has(name));
 	if (first === undefined && method === 'rh_priority') return undefined;
 	const spare = first && upHosts.get(first.name);
