@@ -81,7 +81,9 @@ function ofControllers(world: World): Impairment[] {
 		...silentControllerFindings(world).map((found) => impairmentOf(found, found.why.controller)),
 		// A new leader renews the view of a controller that is down.
 		...(areAllServersUp ? [] : [undecided('controller-silent')]),
-		...fullDiskFindings(world).map((found) => impairmentOf(found, found.why.controller ?? '')),
+		...fullDiskFindings(world).map((found) =>
+			impairmentOf(found, found.why.controller ?? '', ...(found.why.problem ? ['cache'] : [])),
+		),
 		...(silent.some((name) => stored.annotations['full-disk'][name])
 			? [undecided('disk-full')]
 			: []),
@@ -117,8 +119,7 @@ function ofChecks({ world, hosts }: Plan): Impairment[] {
 			return findings.map((found) => ({ ...found, controller, isCurrent }));
 		}),
 	);
-	return publishedCodes.flatMap((code) => {
-		const all = published.filter((one) => one.code === code);
+	const ofCode = (code: Code, all: typeof published, ...about: string[]): Impairment | [] => {
 		const current = all.filter(({ isCurrent }) => isCurrent);
 		const worst = current.find(({ is_critical }) => is_critical) ?? current[0];
 		// An expired certificate may be what has stopped its controller.
@@ -135,7 +136,16 @@ function ofChecks({ world, hosts }: Plan): Impairment[] {
 		const finders = foundByText(current.map(({ controller }) => controller));
 		const parts = { ...worst.parts, evidence: sentences(finders, worst.parts.evidence) };
 		const level = levelOf(worst.is_critical && findingTraits[code].effect === 'foretells', world);
-		return impairmentOf({ ...parts, code, level, host: null, fix: worst.fix, text: lineOf(parts) });
+		const found = { ...parts, code, level, host: null, fix: worst.fix, text: lineOf(parts) };
+		return impairmentOf(found, ...about);
+	};
+	return publishedCodes.flatMap((code) => {
+		const all = published.filter((one) => one.code === code);
+		if (code !== 'no-room') return ofCode(code, all);
+		// Without a host, it says that a controller has no forecast. That must not hide another's shortage.
+		const shortages = all.filter((one) => one.hosts.length > 0);
+		const missing = all.filter((one) => one.hosts.length === 0);
+		return [ofCode(code, shortages), ofCode(code, missing, 'forecast')].flat();
 	});
 }
 

@@ -158,6 +158,39 @@ test('a finding counts only while its check renews it', async () => {
 	assert.deepEqual(await eventsIn(2), ['critical certificate-ends']);
 });
 
+const noForecast = finding('no-room', 1, { doubt: { kind: 'outdated', about: [] } });
+const shortage = finding('no-room', 1, {
+	name: 'n1',
+	vms: 4,
+	without_room: 1,
+	at_least: 1,
+	at_most: 1,
+});
+
+for (const [title, first, second] of [
+	["one controller's missing forecast hides no shortage", noForecast, shortage],
+	['a shortage hides no missing forecast', shortage, noForecast],
+] as const) {
+	test(title, async () => {
+		const { publish, eventsIn } = await openCloud();
+		await publish('c1', [first]);
+		assert.deepEqual(await eventsIn(45), ['warning no-room']);
+		await publish('c2', [second]);
+		assert.deepEqual(await eventsIn(45), ['warning no-room']);
+		for (const self of ['c1', 'c2']) await publish(self, []);
+		assert.deepEqual(await eventsIn(2), ['info no-room']);
+	});
+}
+
+test('a cache that cannot be written hides no full disk of that controller', async () => {
+	const { sandbox, eventsIn } = await openCloud();
+	const cache = { directory: '/var/cache/hostmonitor', problem: 'belongs to another user' };
+	for (const found of [cache, { directory: '/var' }]) {
+		putInKv(sandbox, 'full-disk/c2/', { version: 1, ...found });
+		assert.deepEqual(await eventsIn(45), ['warning disk-full']);
+	}
+});
+
 test('the failure of an unprotected host is no all-clear', async () => {
 	const { sandbox, publish, eventsIn } = await openCloud();
 	await publish('c1', [finding('out-of-service', 1, { name: 'n1' })]);
