@@ -170,10 +170,12 @@ describe(`Consul ${consulVersion().join('.')}`, () => {
 		const session = { TTL: '600s', LockDelay: '0s', NodeChecks: [] };
 		const { ID } = await call<{ ID: string }>('PUT /v1/session/create', JSON.stringify(session));
 		assert.equal(await call(`PUT /v1/kv/test/lock?acquire=${ID}`), true);
+		const hasOwnCopy = async () =>
+			(await cluster.send(first, 'GET /v1/kv/test/lock?recurse&stale')).status === 200;
+		await until("the lock in the first server's copy", hasOwnCopy);
 		await Promise.all([second, third].map((host) => cluster.agent(host).kill()));
 		assert.equal((await cluster.send(first, 'GET /v1/kv/test/lock?consistent')).status, 500);
-		const stale = await cluster.send(first, 'GET /v1/kv/test/lock?recurse&stale');
-		assert.equal(stale.status, 200);
+		assert.ok(await hasOwnCopy());
 		await cluster.agent(second).start();
 		const [lock] = await until('a leader', () =>
 			call<{ Session: string }[]>('GET /v1/kv/test/lock?consistent'),
