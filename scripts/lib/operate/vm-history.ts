@@ -138,9 +138,9 @@ function vmTable(vms: readonly VmRow[]): Output {
 
 const minutesText = (seconds: number) => `${(seconds / 60).toFixed(1)} min`;
 
-function sumText({ vms, total, doubtful, outages_without_vms }: VmHistory): string {
-	if (vms.length === 0)
-		return outages_without_vms.length > 0 ? 'No recorded VM matches.' : 'No VM was down.';
+function sumText({ vms, total, doubtful }: VmHistory): string {
+	// The selected period may begin before the records do, so this is no proof that all VMs ran.
+	if (vms.length === 0) return 'No VM is known to have been down.';
 	const isCut = vms.some((vm) => vm.selected_seconds < vm.down_seconds);
 	const stillDown = vms.filter(({ state, is_certain }) => state === 'down' && is_certain).length;
 	const sum = `for ${minutesText(total.seconds)} in all${isCut ? ', counting only the selected time' : ''}`;

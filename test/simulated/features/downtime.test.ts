@@ -75,7 +75,10 @@ test('a crash with a quick reboot is in the history with its VMs, also after the
 	);
 	const { text } = await story.run(history, '--vms --project alpha');
 	assert.match(text, /\n1 VM was down for \d\.\d min in all\.$/);
-	assert.match((await story.run(history, '--vms --since 1m')).text, /\nNo VM was down\.$/);
+	assert.match(
+		(await story.run(history, '--vms --since 1m')).text,
+		/\nNo VM is known to have been down\.$/,
+	);
 	assert.equal((await story.run(history, '--vms --project gamma')).ok, false);
 });
 
@@ -134,6 +137,15 @@ test('the VMs of a host that was only cut off do not count as down', async () =>
 	assert.deepEqual([story.truth, (await story.readVms()).total], [[], { vms: 0, seconds: 0 }]);
 });
 
+test('the VMs of hosts that are held behind a failed switch only may be down', async () => {
+	const story = await startWatchedCloud({ hostCount: 12 });
+	for (const host of ['n01', 'n02', 'n03']) story.cloud.networks.cut(host, 20, 900);
+	await story.wait(120);
+	const { total, doubtful } = await story.readVms();
+	assert.deepEqual([story.truth, total.vms, doubtful.vms], [[], 0, 4]);
+	assert.match((await story.run(history, 'n01')).text, /none of 2 confirmed/);
+});
+
 test('planned work is listed only on request, unless it has stopped a VM', async () => {
 	const story = await startWatchedCloud(quickReboot);
 	const { cloud, run, wait } = story;
@@ -157,5 +169,5 @@ test('an outage from before the records says that it lacks its VMs', async () =>
 	kv.deleteCas('must-run/n01/', kv.read('must-run/n01/')?.ModifyIndex ?? 0);
 	const { text } = await story.run(history, '--vms');
 	assert.match(text, /^The records of 1 outage lack the VMs.*: n01 at /);
-	assert.match(text, /\nNo recorded VM matches\.$/);
+	assert.match(text, /\nNo VM is known to have been down\.$/);
 });

@@ -22,6 +22,8 @@ export interface DownPeriod {
 /** Returns the periods of one outage. A VM that shows no stop is left out if its host went on sending heartbeats. */
 export function periodsOf(record: DowntimeRecord): DownPeriod[] {
 	const { host, at, back_at, closed_at = null, is_doubtful, is_planned = false } = record;
+	// A host that is held, or in its grace period, may be behind a failed switch, and still run its VMs.
+	const isGivenUp = back_at === undefined && (!!record.is_reported || closed_at !== null);
 	return record.vms.flatMap((vm): DownPeriod[] => {
 		const { end, has_stopped = false } = vm;
 		if (is_doubtful && !has_stopped) return [];
@@ -35,7 +37,7 @@ export function periodsOf(record: DowntimeRecord): DownPeriod[] {
 				until: seenAt ?? closed_at,
 				state: end?.state ?? (closed_at === null ? 'down' : 'unknown'),
 				on: end?.state === 'running' ? (end.on ?? host) : null,
-				isCertain: has_stopped || (!end && back_at === undefined),
+				isCertain: has_stopped || (!end && isGivenUp),
 				isPlanned: is_planned,
 			},
 		];
