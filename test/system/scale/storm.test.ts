@@ -42,7 +42,12 @@ before(async () => {
 after(() => cloud?.close());
 
 test('a cycle in a healthy cloud asks OpenStack nothing, and writes nothing', async () => {
-	await cloud.runCycle();
+	// A cycle writes status keys for only a second. The lock gets their digest once all are written.
+	const hasAllStatusKeys = async () => {
+		await cloud.runCycle();
+		return (await cloud.kv.get('status-writer/'))?.text.includes('"status"');
+	};
+	await eventually(hasAllStatusKeys, { timeoutMs: 120_000, what: 'the status keys of all hosts' });
 	const kvBefore = await cloud.kv.all();
 	const raftEntries: number[] = [];
 	for (let i = 0; i < 4; i++) {

@@ -43,8 +43,9 @@ test('a read of all KV gets each key once, also a new or misspelled one, and non
 		'storm-notices/a/',
 		'dark-hosts/a/',
 		'devices/x/',
+		'events/',
 	];
-	assert.deepEqual(needed.map(timesRead), [1, 1, 1, 1, 1, 1]);
+	assert.deepEqual(needed.map(timesRead), [1, 1, 1, 1, 1, 1, 1]);
 	assert.deepEqual(['status/n1', 'downtime/x'].map(timesRead), [0, 0]);
 });
 test('KV is read in consistent mode, both as a whole and by key (I1)', async () => {
