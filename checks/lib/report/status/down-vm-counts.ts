@@ -6,7 +6,7 @@ import type { HostFacts } from '#core/model/world.ts';
 
 export interface DownVmCount {
 	readonly down: number;
-	/** Their host is back, and Nova has yet to show whether they run. */
+	/** They may still run: their host is not fenced or reported, or it is back and Nova has yet to show them. */
 	readonly unconfirmed: number;
 }
 
@@ -15,15 +15,24 @@ export function countDownVms(vms: readonly Pick<ListedVm, 'state'>[]): DownVmCou
 	return { down: vms.length - unconfirmed, unconfirmed };
 }
 
-/** Returns the VMs by the host whose outage has stopped them. */
+interface VmOfOutage {
+	readonly vm: ListedVm;
+	readonly of: { readonly facts: HostFacts };
+}
+
+/** Returns the VM as it counts. A host without an incident may be behind a failed switch, and still run its VMs. */
+export const countedVmOf = ({ vm, of }: VmOfOutage): ListedVm =>
+	vm.state === 'left' && !of.facts.incident ? { ...vm, state: 'unknown' } : vm;
+
+/** Returns the VMs, as they count, by the host whose outage has stopped them. */
 export function downVmsByHost(
-	vms: readonly { readonly vm: ListedVm; readonly of: { readonly facts: HostFacts } }[],
+	vms: readonly VmOfOutage[],
 ): ReadonlyMap<string, readonly ListedVm[]> {
 	const byHost = new Map<string, ListedVm[]>();
-	for (const { vm, of } of vms) {
-		const own = byHost.get(of.facts.host) ?? [];
-		own.push(vm);
-		byHost.set(of.facts.host, own);
+	for (const one of vms) {
+		const own = byHost.get(one.of.facts.host) ?? [];
+		own.push(countedVmOf(one));
+		byHost.set(one.of.facts.host, own);
 	}
 	return byHost;
 }

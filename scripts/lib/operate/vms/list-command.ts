@@ -2,7 +2,11 @@
 
 import { unservedVmsText } from '#checks/messages/lost-network.ts';
 import { unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
-import { countDownVms, downVmCountText } from '#checks/report/status/down-vm-counts.ts';
+import {
+	countDownVms,
+	countedVmOf,
+	downVmCountText,
+} from '#checks/report/status/down-vm-counts.ts';
 import { InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
@@ -153,11 +157,13 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			downVmsOf(list).some(({ on }) => on && names.includes(on.toLowerCase())),
 	);
 	const { hosts, gaps } = await readHosts(stored, world, operator);
-	const vms = downVmsIn(hosts)
-		.map((down) => describeVm(down, world))
-		.filter(
-			(vm) => !names || names.includes(vm.failed_host) || names.includes(vm.host.toLowerCase()),
-		);
+	const down = downVmsIn(hosts).filter(
+		({ vm, of }) =>
+			!names ||
+			names.includes(of.facts.host) ||
+			names.includes((vm.on ?? of.list.name).toLowerCase()),
+	);
+	const vms = down.map((one) => describeVm(one, world));
 	const unreadable = unreadableVmKeys(world).map(
 		({ key, error }) => `\n${operator.config.kvPrefix}/${key}: ${error}`,
 	);
@@ -189,7 +195,11 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			})
 		: spaced([
 				[
-					headline([...vms, ...replayedStops], isComplete, acknowledged.length > 0),
+					headline(
+						[...down.map(countedVmOf), ...replayedStops],
+						isComplete,
+						acknowledged.length > 0,
+					),
 					gaps,
 					acknowledged,
 				],
