@@ -158,7 +158,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 			outlook: 'Masakari would evacuate none of its hosts.',
 			next: 'repair its reserved host, reserve an empty one, or use the recovery method rh_priority.',
 			details:
-				'After Masakari has given up, evacuate_vms: auto or hostmonitor restart-vms can move the VMs to any host that has room.',
+				'After Masakari has given up, evacuate_vms: auto or hostmonitor restart-vms can move the VMs to any host that has capacity.',
 		};
 	},
 	'no-segment': ({ name }, { isPartlyReachable }) => ({

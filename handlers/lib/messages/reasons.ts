@@ -43,7 +43,7 @@ export const reasons = {
 	outletOff: 'it is off while another outlet is on, so it may not feed this host',
 	requestWithdrawn: 'not sent, because a new observation no longer allowed it',
 	bmcTooSlow:
-		'a reading of its BMC takes so long that a power-off would not end within two minutes',
+		'its BMC takes so long to give the power status that a power-off would not end within two minutes',
 	outletsTooSlow: 'reading all its outlets takes over a minute, so it cannot be proven off',
 	noIncident: 'Nova shows an evacuation that hostmonitor has no record of',
 	bmcOn: 'its BMC reports power on',
@@ -62,11 +62,11 @@ export const reasons = {
 	blockNotListed: 'Ceph has accepted the block, but does not list it',
 	stillEvacuating: 'it stays blocked in Ceph until its evacuation has ended.',
 	oldCopiesUnknown: (address: string) =>
-		`Ceph blocks it, and without Nova it is unknown whether old copies of its VMs still run. Only if virsh list there shows none, run this and repeat the command: ${fixes.unblock({ address })}`,
+		`Ceph blocks it, and without Nova it is unknown whether duplicates of its VMs still run there. Only if virsh list there shows none, run this and repeat the command: ${fixes.unblock({ address })}`,
 	clientsUnseen:
-		'it stays blocked until it is up on the network of the block: without that link, Ceph cannot show the old copy of a deleted VM.',
+		'it stays blocked until it is up on the network of the block: without that link, Ceph cannot show a deleted VM that still runs there.',
 	oldCopiesPossible:
-		'it stays blocked while Ceph has a client at its address, which may be the old copy of a deleted VM. Reboot it.',
+		'it stays blocked while Ceph has a client at its address, which may be a deleted VM that still runs there. Reboot it.',
 	blockDisabled:
 		'Ceph may still block it, and fencing.block is no longer set. Restore that setting and the section "block" in fencing.yaml until the block is lifted.',
 	notUnblocked: (error: string) => `its block in Ceph is not lifted yet: ${error}`,
@@ -108,7 +108,8 @@ export const reasons = {
 	neverProvenOff: 'it was evacuated without being powered off',
 	evacuationOver: 'its evacuation has ended, or began over two hours ago',
 	evacuationUnknown: 'Masakari does not report whether its evacuation has ended',
-	requestIsLate: 'OpenStack is so slow that the proof of fencing has expired before the request',
+	requestIsLate:
+		'OpenStack is so slow that the fencing confirmation has expired before the request',
 	novaIsSlow: 'Nova is slow, and another process waits for its answer',
 	noKeystone: 'vm_disks is not set, and without Keystone no VM can be listed',
 	noForecast: 'the check hostmonitor-room has no current list of VMs',
@@ -126,7 +127,7 @@ export const reasons = {
 	enableByHand: ({ name, segment }: Pick<SegmentHost, 'name' | 'segment'>) => {
 		// Masakari comes first, so that the host gets no VMs while its failure would be ignored.
 		const enable = `openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)} && openstack compute service set --enable ${shellQuote(name)} nova-compute`;
-		return `To protect its VMs while it stays disabled, run only the first command below. Only if no operator objects, and virsh list --all there shows no old copy of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
+		return `To protect its VMs while it stays disabled, run only the first command below. Only if no operator objects, and virsh list --all there shows no duplicate of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
 	},
 	enableInNova: ({ name }: Pick<SegmentHost, 'name'>) =>
 		`Nothing else keeps it out of service. Only if no operator objects, run: openstack compute service set --enable ${shellQuote(name)} nova-compute`,

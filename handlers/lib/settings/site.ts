@@ -95,7 +95,7 @@ const masakari = section(
 		...masakariAddressKeys,
 		wait: setting(duration('0s', '24h'), {
 			description:
-				'Copy the value of `wait_period_after_service_update` from `masakari.conf` here, because no API shows it. [The checklist](../checklist.md) then tells you whether that wait is safe, and hostmonitor notices [a stalled evacuation](../runbook.md#recovery-stalled) sooner. This does not change how long Masakari waits. You may add the key to each of the three forms.',
+				'Copy the value of `wait_period_after_service_update` from `masakari.conf` here, because no API shows it. [The checklist](../checklist.md) then tells you whether that wait is safe, and hostmonitor notices [a stalled evacuation](../runbook.md#recovery-stalled) sooner. This does not change how long Masakari waits. With a value under `90s`, a notification can wait up to 90 s for Nova to mark another failed host down, so that no VM is sent there. You may add the key to each of the three forms.',
 		}),
 		retrying_engines: setting(wholeNumber(0, 100), {
 			description:

@@ -30,7 +30,7 @@ export function returnedText(host: string, { host: listed }: ReturnedHost, world
 			? `${host} is in service: it gets VMs again, but is not protected. ${unprotected.summary}. ${unprotected.outlook}`
 			: `${host} is in service: it gets VMs again, and can be evacuated if it fails.`,
 		strays.length > 0 &&
-			`But it may run a second guest of ${vmNamesText(strays.map(({ guest }) => guest.name))}. For the step, run: ${fixes.explain({ name: strays[0]?.source ?? name })}`,
+			`But it may run a duplicate of ${vmNamesText(strays.map(({ guest }) => guest.name))}. For the step, run: ${fixes.explain({ name: strays[0]?.source ?? name })}`,
 		needsReserved &&
 			`To make it the segment's reserved host while it is empty, run: ${fixes.disableInNova({ names: [name] })} && ${fixes.reserve({ segment, name })}`,
 	);

@@ -444,7 +444,7 @@ test('a host without a working BMC is protected only if Ceph sees it at its addr
 	assert.deepEqual([protection.get('n1'), protection.get('n2')?.reason], [null, 'bmc']);
 });
 
-test('a block stays while Ceph has a client that may be the old copy of a deleted VM (I16)', async () => {
+test('a block stays while Ceph has a client that may be a deleted VM that still runs there (I16)', async () => {
 	const sandbox = await evacuatedSandbox();
 	Object.assign(sandbox.nova, { evacuations: [], vms: {} });
 	assert.deepEqual(await tryReturn(sandbox), { kind: 'wait', why: reasons.oldCopiesPossible });

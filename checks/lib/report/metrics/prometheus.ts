@@ -14,7 +14,7 @@ export const helpTexts = {
 	links_degraded:
 		'Number of links that are up, but lose packets. Links that share a finding share one series, without the label host.',
 	link_loss_ratio: 'Share of the pings that a degraded link loses, from 0 to 1.',
-	build_info: 'Always 1. The labels are the running version and the digest of its configuration.',
+	build_info: 'Always 1. The labels are the running version and the hash of its configuration.',
 	network_readable: "1 if this controller can query the network's Consul cluster, else 0.",
 	paused: '1 if an operator has paused recoveries, else 0.',
 	notifications_total:

@@ -189,7 +189,7 @@ export async function forgetRemovedBlock(host: string, stored: Stored, context: 
 }
 
 /**
- * Returns why the block must stay although Nova shows no old copy of an evacuated VM, or null if it
+ * Returns why the block must stay although Nova shows no duplicate of an evacuated VM, or null if it
  * may be lifted.
  *
  * Nova cannot account for every VM: if a VM is deleted, its evacuation records go with it, but its

@@ -169,7 +169,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/Nova's clock is right/, repairs('nova-clock-wrong')],
 	[/(restore|check)( Keystone,)? Nova's API|repair Nova/, repairs(...nova)],
 	[/message (bus|broker)|RabbitMQ/, repairs('rabbitmq-away')],
-	[/if Nova has no room, make some|make room/, repairs('no-room', 'claims-are-refused')],
+	[/if Nova lacks capacity, free some|make room/, repairs('no-room', 'claims-are-refused')],
 	[/repair its reserved host, reserve an empty one/, ({ world }) => reserveHost(world)],
 	[/nova-conductor/, repairs('evacuation-hangs')],
 	[/the database of its cell|that its cell is up/, repairs('cell-down')],

@@ -68,7 +68,7 @@
   tags: [preflight, install]
 
 # Not the tag `never`, which any tag of the calling play would override.
-- name: Send a test alarm from each controller
+- name: Send a test alert from each controller
   ansible.builtin.command: hostmonitor events --test
   when: hostmonitor_state == 'present' and _hostmonitor_role == 'controller' and 'test_alarm' in ansible_run_tags
   changed_when: false
