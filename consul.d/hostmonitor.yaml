@@ -18,7 +18,7 @@ mode: observe
 
 # The matrix defines when a host has failed. By default, that is when it is down on the storage
 # network. A custom matrix has the format of masakari-monitors. A combination without a row causes
-# no action. See docs/matrix.md.
+# no action. See docs/recommended.md#decision-matrix.
 #   sequence: [management, tenant, storage]
 #   matrix:
 #     - { health: [up, up, down], action: [recovery] }
@@ -42,7 +42,7 @@ mode: observe
 
 # The grace period before a failed host is reported. By default, a host that is down on all networks
 # waits 45 s, and one that is still up on some network 60 s. If you set confirm, they wait confirm
-# and four times confirm. Read docs/tuning.md before you shorten it.
+# and four times confirm. Read docs/recommended.md#tuning before you shorten it.
 # confirm: 15s
 # grace_period sets only the wait of a host that is down on all networks.
 # grace_period: 45s
@@ -61,7 +61,7 @@ mode: observe
 
 # Who starts the VMs of a host that has crashed, and is back without an evacuation. manual: you run
 # `hostmonitor restart-vms`. auto: hostmonitor starts them. Its credential must then be allowed every
-# action on every VM: see "OpenStack credentials" in docs/requirements.md.
+# action on every VM: see docs/openstack-settings.md#give-the-credential-a-further-right.
 # start_vms: manual
 
 # Who evacuates the VMs that Masakari has given up. manual: you run `hostmonitor restart-vms`. auto:
@@ -91,7 +91,7 @@ mode: observe
 # Where the Keystone token and the capacity forecast are cached.
 # cache_dir: /var/cache/hostmonitor
 
-# Where the checks write metrics for node_exporter's textfile collector. See docs/monitoring.md.
+# Where the checks write metrics for node_exporter's textfile collector. See docs/events.md#prometheus.
 # metrics_dir: /var/lib/prometheus/node-exporter
 
 # The program that is run for each event, with the event as JSON on stdin. See docs/events.md.

@@ -20,7 +20,7 @@ const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | -
   --json    print one JSON object per line
   --kept    use Consul's default gossip timing, as on existing clusters without consul.d/fast-gossip.json
   --more N  afterwards fail N more hosts, which lose power and hang in turn; 9 gives five timings of each
-  --drill   run only the failover test of docs/failover-test.md`;
+  --drill   run only the failover test of docs/checklist.md#test-a-failover`;
 
 async function main(): Promise<number> {
 	const boolean = { type: 'boolean' } as const;

@@ -36,7 +36,7 @@ async function saveDownTo(page: Page, last: Locator, name: string): Promise<void
 }
 
 async function pictureRehearsal(page: Page, dir: string): Promise<void> {
-	const [html, guide] = [join(dir, 'rehearse.html'), join(root, 'docs/rehearse.md')];
+	const [html, guide] = [join(dir, 'rehearse.html'), join(root, 'docs/checklist.md')];
 	const argv = ['rehearse', ...writeInventedCloud(dir), '--html', html, '--json'];
 	const report: Report = JSON.parse(
 		(await execa(join(root, 'dist/scripts/hostmonitor.js'), argv)).stdout,
@@ -58,7 +58,7 @@ async function pictureDemo(page: Page): Promise<void> {
 		fromRoot('scripts/dev/demo.ts'),
 	]);
 	const paragraphs = stdout.split('\n\n').filter((text) => /^(1\. |What happened)/.test(text));
-	const guide = fromRoot('docs/demo.md');
+	const guide = fromRoot('docs/checklist.md');
 	const text = await readFile(guide, 'utf8');
 	await writeFile(
 		guide,

@@ -7,7 +7,7 @@ export type Storage = (typeof storages)[number];
 
 const headings: Readonly<Record<Storage, string>> = {
 	ceph: 'Ceph',
-	block: 'Block storage',
+	block: 'Storage array',
 	nfs: 'NFS',
 };
 

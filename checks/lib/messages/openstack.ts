@@ -41,7 +41,7 @@ const monitoringSteps = {
 };
 
 const unprotected = 'It would not be evacuated if it failed now.';
-const permissions = 'docs/requirements.md#openstack-credentials';
+const permissions = 'docs/openstack-settings.md#rights';
 
 const renewCommands = {
 	password: 'openstack user set --password-prompt USER',
@@ -58,7 +58,7 @@ const tokenFaultMessages = {
 	'not-admin': {
 		summary: 'the OpenStack credential lacks the role admin',
 		outlook: cannotActOnVms,
-		next: 'replace the credential, as docs/requirements.md#a-dedicated-keystone-role describes.',
+		next: 'replace the credential, as docs/openstack-settings.md#a-dedicated-keystone-role describes.',
 	},
 	'cinder-refuses': {
 		summary: 'Cinder refuses the OpenStack credential',
@@ -70,7 +70,7 @@ const tokenFaultMessages = {
 		summary: 'the OpenStack credential lacks the access rule for Cinder',
 		outlook:
 			'If Cinder refuses the credential, hostmonitor cannot see that, and its evacuations fail halfway.',
-		next: 'replace the credential, as docs/requirements.md#give-the-credential-a-further-right describes.',
+		next: 'replace the credential, as docs/openstack-settings.md#give-the-credential-a-further-right describes.',
 	},
 };
 

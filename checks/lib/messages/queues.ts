@@ -13,7 +13,7 @@ export function deleteQueuesText(names: readonly string[]): string {
 
 /** The first step for evacuated hosts that are down, in a cloud whose controllers delete no queue. */
 export const keptQueueStep = (which: 'it' | 'each host'): string =>
-	`before ${which} boots, delete its queue in RabbitMQ: see docs/queues.md#delete-a-queue-by-hand.`;
+	`before ${which} boots, delete its queue in RabbitMQ: see docs/openstack-settings.md#delete-a-queue-by-hand.`;
 
 export const queueMessages = {
 	'queues-unseen': ({ names, error }) => ({

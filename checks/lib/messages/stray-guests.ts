@@ -89,7 +89,7 @@ function strayGuestsWording({
 	return {
 		summary: strays.some((one) => one.hosts.length > 1)
 			? `Evacuations from ${name} have overlapped: ${vmsText(strays.length, 'may be running twice')}`
-			: `An evacuation from ${name} failed halfway: ${vmsText(strays.length, 'may have a stray guest')}`,
+			: `An evacuation from ${name} failed halfway: ${vmsText(strays.length, 'may have a duplicate')}`,
 		evidence: nameListText(
 			strays.map((vm) => `${vmNameText(vm.name)} (${vm.id}) went to ${vm.hosts.join(' and ')}`),
 		),

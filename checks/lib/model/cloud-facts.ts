@@ -138,7 +138,7 @@ export interface OpenStackFindingFacts {
 	'vms-unlisted': { of: string; error: string };
 }
 
-/** What a cycle has for only a limited number of hosts. `docs/limits.md` has the numbers. */
+/** What a cycle has for only a limited number of hosts. `docs/known-issues.md#limits-of-size-and-speed` has the numbers. */
 export type CycleLimit = 'probes' | 'states' | 'ledger' | 'heartbeats' | 'vm-disks';
 
 /** Why an entry of `hosts.include` or `hosts.exclude` can match no host. */

@@ -18,7 +18,7 @@ import { downVmsIn, storedHostVms } from '#core/vms/restart/down-vms.ts';
 import { currentOutageOf } from '../report/findings/current-outage.ts';
 import { countDownVms, downVmsByHost } from '../report/status/down-vm-counts.ts';
 
-/** The states of `docs/life-cycle.md`, and two in which hostmonitor cannot tell yet. */
+/** The states of `docs/architecture.md#the-states-of-a-failed-host`, and two in which hostmonitor cannot tell yet. */
 export const stageNames = [
 	'healthy',
 	'undecided',

@@ -1,6 +1,6 @@
 /** Size limits that several layers share: of the cloud, and of what operators write. */
 
-// The cloud. `docs/limits.md` says what happens beyond each limit
+// The cloud. `docs/known-issues.md#limits-of-size-and-speed` says what happens beyond each limit
 
 /** The largest supported cloud, in monitored hosts. */
 export const maxHosts = 5000;

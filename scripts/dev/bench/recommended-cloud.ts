@@ -1,5 +1,5 @@
 /**
- * The cloud of `cost.ts`: the configuration that the manual recommends for block storage, with events, 20
+ * The cloud of `cost.ts`: the configuration that the manual recommends for a storage array, with events, 20
  * VMs on each host, five failover segments, and the real `fence_ipmilan`.
  */
 

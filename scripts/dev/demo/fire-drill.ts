@@ -1,5 +1,5 @@
 /**
- * `npm run demo:openstack -- --drill` runs the failover test exactly as docs/failover-test.md prints
+ * `npm run demo:openstack -- --drill` runs the failover test exactly as docs/checklist.md prints
  * it, on the demo's empty host.
  */
 
@@ -22,7 +22,7 @@ export async function runFireDrill({
 	printer,
 	start,
 }: OpenStackDemo): Promise<boolean> {
-	const guide = readFileSync(fromRoot('docs/failover-test.md'), 'utf8');
+	const guide = readFileSync(fromRoot('docs/checklist.md'), 'utf8');
 	const [, drill] = /```sh\n(\( set -e.*?)```/s.exec(guide) ?? [];
 	const bmc = bmcs.get(emptyHost);
 	if (!drill || !bmc) throw new Error(`the guide has no drill, or ${emptyHost} has no BMC`);

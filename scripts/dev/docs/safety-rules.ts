@@ -1,5 +1,5 @@
 /**
- * The table of `docs/safety-rules.md`, with one row for each gate. The order, the codes and the
+ * The safety rules in `docs/failure-handling.md`, one row for each gate. The order, the codes and the
  * effect of `recover` come from the product's table of gates. Only the explanations are written here.
  */
 

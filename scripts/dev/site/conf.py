@@ -8,12 +8,17 @@ from sphinx.application import Sphinx
 from sphinx.transforms import SphinxTransform
 
 project = "hostmonitor"
-extensions = ["myst_parser"]
+extensions = ["myst_parser", "sphinx_copybutton"]
 myst_all_links_external = True
 myst_heading_anchors = 6
 # Typographic dashes would turn an option such as --yes into one that cannot be copied.
 smartquotes = False
 highlight_language = "text"
+# Of a block with prompts, the button copies the commands, and not their output.
+copybutton_prompt_text = "$ "
+# A copied line break would run the command as soon as it is pasted.
+copybutton_copy_empty_lines = False
+copybutton_line_continuation_character = "\\"
 
 html_theme = "furo"
 html_static_path = ["static"]
@@ -34,7 +39,10 @@ class GitHubAnchors(SphinxTransform):  # type: ignore[misc]
 
 
 class FindingCodes(SphinxTransform):  # type: ignore[misc]
-    """Indexes the codes in the runbook's headings, so that a search for a code shows its entry first."""
+    """Indexes the codes in the runbook's headings, so that a search for a code shows its entry first.
+
+    Alerts print a code in brackets, which a reader may paste with it.
+    """
 
     default_priority = GitHubAnchors.default_priority + 1
 
@@ -42,9 +50,10 @@ class FindingCodes(SphinxTransform):  # type: ignore[misc]
         if self.env.docname != "runbook":
             return
         entries = [
-            ("single", code.astext(), section["slug"], "main", None)
+            ("single", spelling, section["slug"], "main", None)
             for section in self.document.findall(nodes.section)
             for code in section[0].findall(nodes.literal)
+            for spelling in (code.astext(), f"[{code.astext()}]")
         ]
         self.document += addnodes.index(entries=entries)
 

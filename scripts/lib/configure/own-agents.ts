@@ -16,11 +16,11 @@ export function ownAgentNotes({ agents, settings }: Config): Note[] {
 	if (networks.length === 0) return [];
 	const clients: Note = {
 		code: 'own-agents-must-leave',
-		text: `Not checked: whether the compute hosts' Consul agents (${nameListText(networks)}) leave at a shutdown. If they do not, a clean reboot is evacuated like a crash. Agents of your own need leave_on_terminate = true, and a unit that stops before the network: see docs/existing-consul.md#clean-shutdowns`,
+		text: `Not checked: whether the compute hosts' Consul agents (${nameListText(networks)}) leave at a shutdown. If they do not, a clean reboot is evacuated like a crash. Agents of your own need leave_on_terminate = true, and a unit that stops before the network: see docs/install-manual.md#clean-shutdowns`,
 	};
 	const servers: Note = {
 		code: 'own-servers-must-announce',
-		text: 'Not checked: whether a controller runs hostmonitor shutting-down before its Consul agents stop. If it does not, and also runs VMs, its clean reboot is evacuated like a crash. Add that command to your own unit: see docs/existing-consul.md#controllers-that-also-run-vms',
+		text: 'Not checked: whether a controller runs hostmonitor shutting-down before its Consul agents stop. If it does not, and also runs VMs, its clean reboot is evacuated like a crash. Add that command to your own unit: see docs/install-manual.md#controllers-that-also-run-vms',
 	};
 	return settings.hosts.servers ? [clients, servers] : [clients];
 }

@@ -28,7 +28,7 @@ key_prefix "${kvPrefix}/networks/" { policy = "read" }`;
 export const hiddenChecksRules = 'service "hostmonitor" { policy = "deny" }';
 
 /** Allows registering a host's reach checks. */
-const reachCheckRules = `service "${reachService}" { policy = "write" }`;
+export const reachCheckRules = `service "${reachService}" { policy = "write" }`;
 
 /** Allows an agent to write its own node, and to register its reach checks. */
 export const agentRules = (host: string) => `node "${host}" { policy = "write" }
@@ -138,7 +138,7 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 		'# An existing cluster is one whose agents already work with ACLs. Do not run set-agent-token there:',
 		"# it replaces the agent's token, and other programs would lose their rights. Follow the comments for",
 		'# such a cluster instead. ACCESSOR is the AccessorID of the default token. If the agents have none,',
-		'# it is that of the anonymous token, 00000000-0000-0000-0000-000000000002. See docs/existing-consul.md#acls.',
+		'# it is that of the anonymous token, 00000000-0000-0000-0000-000000000002. See docs/install-manual.md#acls.',
 	];
 	return [...header, '', parts.join('\n\n')].join('\n');
 }

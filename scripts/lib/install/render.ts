@@ -360,7 +360,7 @@ export const render = defineCommand({
 		[
 			'With --network and without --role, it writes only the watches and checks, for an agent',
 			'that already exists on a controller. Afterwards `consul reload` is enough, unless this',
-			'command tells you to restart the agent. See docs/existing-consul.md.',
+			'command tells you to restart the agent. See docs/install-manual.md#use-existing-consul-agents.',
 		],
 	],
 	run,

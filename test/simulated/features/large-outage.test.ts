@@ -1,4 +1,4 @@
-/** Tests each limit of a cycle with more failed hosts than it allows (`docs/limits.md`). */
+/** Tests each limit of a cycle with more failed hosts than it allows (`docs/known-issues.md#limits-of-size-and-speed`). */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

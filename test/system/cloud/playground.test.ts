@@ -1,4 +1,4 @@
-/** Types the commands of `docs/demo.md` into `npm run demo -- --keep`. */
+/** Types the commands of `docs/checklist.md#the-demo` into `npm run demo -- --keep`. */
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

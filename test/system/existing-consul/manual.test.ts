@@ -1,5 +1,5 @@
 /**
- * Runs the commands of docs/existing-consul.md and docs/reachability.md on real hosts, whose Consul agents
+ * Runs the commands of docs/install-manual.md for existing agents on real hosts, whose Consul agents
  * know nothing of hostmonitor. Each test continues from the previous one.
  */
 
@@ -24,9 +24,11 @@ const sh = (script: string) => hosts.sh(controller, `set -e; cd /root\n${script}
 const until = <T>(what: string, attempt: () => Promise<T>) =>
 	eventually(attempt, { what, everyMs: 2000 });
 
-/** Returns the only block of a page in this language. */
-function blockOf(page: string, language: string): string {
-	const text = readFileSync(fromRoot(`docs/${page}`), 'utf8');
+/** Returns the only block of a section in this language. */
+function blockOf(heading: string, language: string): string {
+	const page = readFileSync(fromRoot('docs/install-manual.md'), 'utf8');
+	const [, rest = assert.fail(`no heading ${heading}`)] = page.split(`# ${heading}\n`);
+	const [text = ''] = rest.split('\n##');
 	const [block = '', ...others] = text.split(`\`\`\`${language}\n`).slice(1);
 	assert.deepEqual(others, []);
 	return block.slice(0, block.indexOf('```'));
@@ -109,7 +111,7 @@ after(async () => {
 
 test('the one block of commands ends with passing checks, and no advice about a playbook or certificates', async () => {
 	// The page leaves two lines to the operator, as comments.
-	const commands = blockOf('existing-consul.md', 'sh').replaceAll(
+	const commands = blockOf('Use existing Consul agents', 'sh').replaceAll(
 		/^# (?=fencing:|vm_disks:)/gm,
 		'',
 	);
@@ -131,9 +133,9 @@ test("the reachability checks find the agents' port, and cause no warning about 
 		`mkdir -p .ssh; printf 'IdentityFile /root/key\\nStrictHostKeyChecking no\\n' >.ssh/config`,
 	);
 	await hosts.sh(controller, 'cat >>/etc/hostmonitor/hostmonitor.yaml', {
-		input: blockOf('reachability.md', 'yaml').replace(/\[.*\]/, '[10.2.0.11]'),
+		input: blockOf('Add the reachability checks', 'yaml').replace(/\[.*\]/, '[10.2.0.11]'),
 	});
-	await sh(blockOf('reachability.md', 'sh').replace('compute-1 compute-2', compute));
+	await sh(blockOf('Add the reachability checks', 'sh').replace('compute-1 compute-2', compute));
 	await untilChecksPass('hostmonitor-reaches');
 	await until('no warning', async () => {
 		assert.doesNotMatch(await validate(), /warning|certificate/);

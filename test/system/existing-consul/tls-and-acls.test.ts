@@ -1,5 +1,5 @@
 /**
- * Follows docs/existing-consul.md in a cluster that was configured by hand, with TLS and ACLs. Another
+ * Follows docs/install-manual.md in a cluster that was configured by hand, with TLS and ACLs. Another
  * program uses the agents' default token there. Each test continues from the previous one.
  */
 
@@ -17,7 +17,7 @@ import { eventually } from '#test/support/eventually.ts';
 import { claimCloudNumber, hostAddress, killMarked } from '#test/support/processes.ts';
 import { monitorUser, type StandIn, startStandIn } from '#test/support/stand-in/openstack.ts';
 
-const manual = readFileSync(fromRoot('docs/existing-consul.md'), 'utf8');
+const manual = readFileSync(fromRoot('docs/install-manual.md'), 'utf8');
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-own-agents-'));
 const configFile = join(dir, 'hostmonitor.yaml');
 const rootToken = '11111111-1111-4111-8111-111111111111';

@@ -1,5 +1,5 @@
 /**
- * Tests docs/ansible-fencing.md and docs/kolla.md on real Debian hosts, with their own
+ * Tests fencing and Prometheus of docs/install-ansible.md on real Debian hosts, with its own
  * examples: Debian's fence_ipmilan runs in the Consul agent's unit, against simulated BMCs.
  */
 
@@ -46,12 +46,13 @@ const createRabbitUser = `set -e
 
 const pathOf = (name: string) => join(workDir, name);
 
-/** Writes a guide's first examples, with the user and the cipher suite of the simulated BMCs. */
-function writeExamples(page: string, names: readonly string[]): void {
-	const guide = readFileSync(join(root, 'docs', page), 'utf8');
-	const examples = guide.match(/(?<=```(yaml|ini)\n).*?(?=```)/gs) ?? [];
+/** Writes a section's first examples, with the user and the cipher suite of the simulated BMCs. */
+function writeExamples(heading: string, names: readonly string[]): void {
+	const guide = readFileSync(join(root, 'docs/install-ansible.md'), 'utf8');
+	const [, section = ''] = guide.split(`\n## ${heading}\n`);
+	const examples = section.match(/(?<=```(yaml|ini)\n).*?(?=```)/gs) ?? [];
 	for (const [i, name] of names.entries()) {
-		const text = (examples[i] ?? assert.fail(`${page} has no example for ${name}`))
+		const text = (examples[i] ?? assert.fail(`${heading} has no example for ${name}`))
 			.replace('bmc_username: hostmonitor', 'bmc_username: admin')
 			.replace('username: hostmonitor', 'username: admin, cipher: 3')
 			.replace(
@@ -145,8 +146,8 @@ describe('fencing with the playbook', slow, () => {
 		for (const n of [2, 3])
 			await setHardware(hosts, `h${n}`, { ...identityOf(n), channels: { 1: `10.9.0.${n - 1}` } });
 		const examples = ['vault.yml', 'login.yml', 'plain.yml', 'multinode', 'kolla.yml'];
-		writeExamples('ansible-fencing.md', examples);
-		writeExamples('kolla.md', ['globals.yml']);
+		writeExamples('Fencing', examples);
+		writeExamples('Prometheus under kolla-ansible', ['globals.yml']);
 		writeInventory();
 		assert.equal((await ansible('ansible-vault', 'encrypt', pathOf('vault.yml'))).exitCode, 0);
 		await eventually(() => serverLog.includes('listens'), { what: 'the BMCs' });

@@ -61,7 +61,7 @@ const login = {
 };
 const [pdus = ''] =
 	/^hostmonitor_bmc_defaults:\n +fallback[^`]+/m.exec(
-		readFileSync('docs/ansible-fencing.md', 'utf8'),
+		readFileSync('docs/install-ansible.md', 'utf8'),
 	) ?? [];
 const secondProofs = {
 	ceph: { hostmonitor_block: { key: '{{ vault_ceph_key }}', mon_host: '10.2.0.1' } },

@@ -428,7 +428,7 @@ test('each controller reads the capacity soon after the installation', async () 
 });
 
 test("rehearse takes the guide's export of KV, and warns of one without the token", async () => {
-	const guide = readFileSync(join(root, 'docs/rehearse.md'), 'utf8');
+	const guide = readFileSync(join(root, 'docs/checklist.md'), 'utf8');
 	const [exportKv] = /^consul kv export .*/m.exec(guide) ?? assert.fail('the guide has no export');
 	const rehearse = (command: string) =>
 		hosts.sh('h1', `cd /srv; ${command} && hostmonitor rehearse --kv kv.json --failure crash 2>&1`);

@@ -1,6 +1,6 @@
 /**
  * Runs an embedded Masakari for h2 and h3, and their simulated BMCs at the addresses of
- * docs/ansible-fencing.md, in the network namespace of the test hosts. It prints `listens`, and
+ * docs/install-ansible.md#fencing, in the network namespace of the test hosts. It prints `listens`, and
  * then each notification with the power of both hosts at that moment. On stdin, the line `power` prints
  * that at once, and any other swaps the BMCs' addresses.
  */

@@ -80,7 +80,7 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			await hosts.sh('h1', 'chmod 755 /usr/bin/consul; cat >/etc/hostmonitor/hostmonitor.yaml', {
 				input: configuration,
 			});
-			// These are the permissions that docs/monitoring.md gives node_exporter's
+			// These are the permissions that docs/events.md#prometheus gives node_exporter's
 			// directory.
 			await sh('mkdir -m 755 /srv/metrics; chgrp consul /srv/metrics; chmod g+w /srv/metrics');
 			await sh(`hostmonitor render --role controller --out /etc/consul.d

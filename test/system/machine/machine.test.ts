@@ -127,7 +127,7 @@ test('the playbook installs it, and finds its BMC and its crash kernel', {
 
 test("its units for kdump are the guide's, and do not run in an ordinary kernel", async () => {
 	// The guide's cloud has other addresses, and a third network.
-	const guide = readFileSync(fromRoot('docs/kdump.md'), 'utf8')
+	const guide = readFileSync(fromRoot('docs/fencing.md'), 'utf8')
 		.replace('=10.0.0.11 10.0.0.12 10.0.0.13', '=10.77.0.2 10.77.0.3 10.77.0.5')
 		.replace(/^.* sport 8321 .*\n/m, '');
 	for (const name of ['kdump-send.service', 'kdump-drop.service']) {

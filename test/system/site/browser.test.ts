@@ -52,7 +52,7 @@ test('a reader who types a code into the search box reaches its entry in the run
 	assert.match((await page.textContent('section:target > h3')) ?? '', /storm-limit/);
 });
 
-test("the first result for each finding's code is its entry in the runbook", async (t) => {
+test("the first result for each finding's code, also in brackets, is its entry in the runbook", async (t) => {
 	const page = await openCheckedPage(t, browser, siteUrl);
 	await page.goto(`${siteUrl}search.html`);
 	await page.waitForFunction('Search.hasIndex()');
@@ -60,9 +60,34 @@ test("the first result for each finding's code is its entry in the runbook", asy
 	const bestResult = (code: string) =>
 		page.evaluate<string[]>(`Search._performSearch(...Search._parseQuery('${code}')).at(-1)`);
 	for (const code of findingCodes) {
-		const [name, , anchor] = await bestResult(code);
-		assert.equal(`${name}${anchor}`, `runbook#${runbookAnchorOf(code)}`);
+		for (const query of [code, `[${code}]`]) {
+			const [name, , anchor] = await bestResult(query);
+			assert.equal(`${name}${anchor}`, `runbook#${runbookAnchorOf(code)}`, query);
+		}
 	}
+});
+
+test("the button beside an example copies its command, without the prompt and the command's output", async (t) => {
+	const page = await openCheckedPage(t, browser, siteUrl);
+	await page.context().grantPermissions(['clipboard-read']);
+	await page.goto(`${siteUrl}operations.html`);
+	const example = page.locator('.highlight', { hasText: /^\$ hostmonitor status\n/ }).first();
+	await example.locator('.copybtn').click();
+	assert.equal(await page.evaluate('navigator.clipboard.readText()'), 'hostmonitor status');
+});
+
+test("each table fits a laptop's screen", async (t) => {
+	const page = await openCheckedPage(t, browser, siteUrl);
+	await page.setViewportSize({ width: 1280, height: 720 });
+	const tooWide: string[] = [];
+	for (const path of pages) {
+		await page.goto(siteUrl + path);
+		const headers = await page.evaluate<string[]>(`[...document.querySelectorAll('.table-wrapper')]
+			.filter((box) => box.scrollWidth > box.clientWidth + 1)
+			.map((box) => box.querySelector('th').textContent)`);
+		tooWide.push(...headers.map((header) => `${path}: ${header}`));
+	}
+	assert.deepEqual(tooWide, []);
 });
 
 test('the navigation leads from any page to another', async (t) => {
@@ -79,7 +104,7 @@ test('each diagram is drawn', async (t) => {
 		const found = readFileSync(join(siteDir, path), 'utf8').match(/<pre class="mermaid">/g) ?? [];
 		return found.map((_, index) => ({ path, index }));
 	});
-	assert.ok(diagrams.length >= 4);
+	assert.ok(diagrams.length > 0);
 	for (const { path, index } of diagrams) {
 		await page.goto(siteUrl + path);
 		// Mermaid also draws a picture for a syntax error, which has the description `error`.

@@ -26,7 +26,7 @@ test('each link, picture and script of a page is in the site, except links that 
 			.filter((link) => !resolves(link))
 			.map((link) => `${page} -> ${link}`),
 	);
-	assert.ok(pages.length > 40);
+	assert.ok(pages.length > 30);
 	assert.deepEqual(dead, []);
 });
 
@@ -38,7 +38,7 @@ test("the runbook has an anchor for each finding's code", () => {
 });
 
 test("the manual's command points the runbook_url of each alert rule at its entry", async () => {
-	const [, script = ''] = /^sed -i '(.*)' /m.exec(readRepositoryFile('docs/site.md')) ?? [];
+	const [, script = ''] = /^sed -i '(.*)' /m.exec(readRepositoryFile('docs/events.md')) ?? [];
 	const input = readRepositoryFile('consul.d/monitoring/alerts.yaml');
 	const { stdout } = await execa({ input })`sed ${script}`;
 	const urls = stdout.match(/(?<=runbook_url: ).*/g) ?? assert.fail('no rule has a runbook_url');

@@ -23,7 +23,7 @@ testInvalidConfigs([
 		text: `${minimalConfig}fencing: { mode: power-off, block_after: 1m }\n`,
 		expected: [
 			'6:42: fencing.block_after: expected a duration with its unit, such as 15s, from 5m to 24h',
-			'6:42: fencing.block_after: needs fencing.block. See docs/ceph-block.md',
+			'6:42: fencing.block_after: needs fencing.block. See docs/fencing.md#cephs-blocklist',
 		],
 	},
 	{

@@ -85,7 +85,10 @@ export async function recordEarlyReturn(
 	await storeReturn(host, incident, foundReturn(host, incident, stored, now), stored, context);
 }
 
-/** The alert waits this long for the BMC, because the check `fencing` may be at the device before us. */
+/**
+ * The alert waits this long for the BMC, because the check `fencing` may be at the device before us. A slower
+ * BMC is not awaited, because the host may really have booted.
+ */
 const primaryMs = 2 * timersMs.bmcResponse;
 /** Then a PDU gets its turn. */
 const maxRefutationMs = primaryMs + timersMs.bmcResponse / 2;

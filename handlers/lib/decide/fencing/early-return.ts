@@ -56,6 +56,7 @@ export function isRunningAgain(host: string, incident: Incident, world: World): 
  * Whether nothing but gossip contradicts a BMC that has shown the host off. An agent that thaws spreads its
  * old view, in which a host that has died meanwhile is alive, and Consul needs some seconds to correct that.
  * So the BMC is asked again. If the host can reach its disks for longer, its BMC may be another host's.
+ * After a crash dump the BMC is not asked, because such a host boots by itself.
  */
 export function mayBeOldGossip({ host, incident, verdict, vector, last }: HostFacts, world: World) {
 	const { settings, uptime } = world;

@@ -4,6 +4,9 @@
  * or gets a new address, the management catalog still shows that the host reaches storage.
  *
  * A host is "masked" while only its passing reach checks keep it from being failed.
+ *
+ * A lost link can take 13 s to show in the reach checks. If it fails just after another host's crash, that
+ * may be too late for the two failures to count as simultaneous, so the crashed host may not be held.
  */
 
 import type { UptimeSeconds } from '../../base/time.ts';

@@ -149,7 +149,10 @@ function* blockProblems(source: OperatorFile, networks: readonly string[]): Gene
 	const path = '/fencing/block';
 	const network = textAt(source, path);
 	if (!network && textAt(source, '/fencing/block_after'))
-		yield { path: '/fencing/block_after', message: 'needs fencing.block. See docs/ceph-block.md' };
+		yield {
+			path: '/fencing/block_after',
+			message: 'needs fencing.block. See docs/fencing.md#cephs-blocklist',
+		};
 	if (!network) return;
 	if (!networks.includes(network)) {
 		const message = `${quote(network)} is not a configured network, expected one of: ${networks.join(', ')}`;

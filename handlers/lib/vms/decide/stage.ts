@@ -1,5 +1,5 @@
 /**
- * Decides how far the recovery of a host has come. The names are those of `docs/life-cycle.md`.
+ * Decides how far the recovery of a host has come. The names are those of `docs/architecture.md#the-states-of-a-failed-host`.
  * Findings, events, metrics and commands choose their words by this stage, which is never stored.
  *
  * A host that has no incident, and that nobody has evacuated, has no stage: the plan's

@@ -13,7 +13,7 @@ const groups = [
 		color: '#0b62b8',
 		rows: {
 			'recommended-ceph': 'recommended for Ceph',
-			'recommended-block': 'recommended for block storage',
+			'recommended-block': 'recommended for a storage array',
 			'recommended-nfs': 'recommended for NFS',
 			'no-fencing': 'without fencing',
 			'no-rack-hold': 'racks not held (not advised)',

@@ -6,7 +6,7 @@ export function queuesPoint({ config, findings, cloud }: ChecklistFacts): Point 
 	if (!config.rabbitmq)
 		return open(
 			'a dead host keeps its queue in RabbitMQ, so at its boot it can start a VM that runs elsewhere',
-			'add the section rabbitmq. See docs/queues.md',
+			'add the section rabbitmq. See docs/openstack-settings.md#rabbitmq',
 		);
 	const unseen = firstOf(findings, 'queues-unseen');
 	if (unseen) return pointOf('open', unseen);

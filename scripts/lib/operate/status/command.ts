@@ -152,8 +152,9 @@ const options = {
 	json: {
 		help: [
 			'print {protection, vms, findings, notes, groups, controllers, networks, hosts, paused,',
-			'blocked, room, vm_disks, checks}. The runbook lists the keys of a finding. If a KV value',
-			'cannot be parsed, it is named on stderr, and the exit code is 65',
+			'blocked, room, vm_disks, checks}. The keys of a finding are in',
+			'docs/reference/commands.md. If a KV value cannot be parsed, it is named on stderr, and',
+			'the exit code is 65',
 		],
 	},
 } as const satisfies Options;

@@ -5,14 +5,14 @@
 
 const failures = 'docs/failure-handling.md';
 const oneHost = `${failures}#what-happens-if-one-host-fails`;
-const knownLimits = 'docs/reference/edge-cases.md#networks-and-controllers';
+const knownLimits = 'docs/known-issues.md#networks-and-controllers';
 const vmLimits = 'docs/vms.md#limits';
 const controllerFails = `${failures}#what-happens-if-a-controller-or-openstack-fails`;
-const storm = 'docs/tuning.md#storm-simultaneous-failures-and-the-hourly-limit';
+const storm = 'docs/recommended.md#storm-simultaneous-failures-and-the-hourly-limit';
 const tooEarly = 'docs/fencing.md#when-a-fenced-host-comes-back-too-early';
 const window = 'docs/fencing.md#the-window-that-remains';
 const notPoweredOff = 'docs/fencing.md#when-a-host-is-not-powered-off';
-const kdump = 'docs/kdump.md#crash-dumps-kdump';
+const kdump = 'docs/fencing.md#crash-dumps-kdump';
 
 export const excuses = {
 	// Operators
@@ -62,8 +62,8 @@ export const excuses = {
 	'unfenced-host-runs-unseen': knownLimits,
 	'switched-on-after-its-power-off': notPoweredOff,
 	'blocked-host-may-be-cut-off': 'docs/runbook.md#host-blocked',
-	'blocked-host-is-cut-off-again': 'docs/reference/edge-cases.md#blocks-in-ceph',
-	'unblock-needs-ceph': 'docs/ceph-block.md#lift-a-block',
+	'blocked-host-is-cut-off-again': 'docs/known-issues.md#fencing-and-cephs-blocklist',
+	'unblock-needs-ceph': 'docs/fencing.md#remove-a-host-from-the-blocklist',
 	'kdump-needs-nova': kdump,
 	'outage-began-before-the-panic': kdump,
 

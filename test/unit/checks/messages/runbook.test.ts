@@ -8,6 +8,7 @@ import { findingCodes } from '#checks/messages/findings.ts';
 import { helpOf } from '#cli/cli/help.ts';
 import { commands } from '#cli/main.ts';
 import { anchorOf } from '#dev/docs/markdown.ts';
+import { quotedAlert } from '#dev/docs/runbook.ts';
 import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
 import { readText } from '#test/support/repository.ts';
 
@@ -19,17 +20,30 @@ test('each code is in exactly one heading of the runbook, and no heading has an 
 	assert.deepEqual(usedCodes.toSorted(), findingCodes.toSorted());
 });
 
-test('each entry has Meaning, Impact, Diagnosis and Mitigation, in that order', () => {
-	const entries = page.split(/^(?=##+ )/m).filter((section) => section.startsWith('### '));
-	assert.ok(entries.length > 0);
-	for (const entry of entries) {
-		const parts = entry.match(/(?<=^\*\*)\w+(?=\.\*\* \S)/gm);
-		assert.deepEqual(parts, ['Meaning', 'Impact', 'Diagnosis', 'Mitigation'], entry);
-	}
+test("each code's entry begins with the block that quotes its alert and its level", () => {
+	const entryStart = (code: string) =>
+		new RegExp(`^### \`${code}\`\n\n<!-- generated: alert(-summary)? ${code} -->$`, 'm');
+	assert.deepEqual(
+		findingCodes.filter((code) => !entryStart(code).test(page)),
+		[],
+	);
+});
+
+test('an entry that quotes only the summary has written steps', () => {
+	const withoutSteps = /generated: alert-summary \S+ -->\n\n.*\n\n<!-- end generated -->\n+(#|$)/g;
+	assert.equal(page.match(withoutSteps), null);
+});
+
+test('a quoted alert has the levels of all its samples, and its commands as code', () => {
+	const quote = quotedAlert('lock-stuck', everyFinding) ?? '';
+	assert.match(quote, /^> \*\*Critical:\*\* .*\n>\n> \*\*Next:\*\* .*`consul kv get [^`]+`\n/);
+	assert.match(quote, /\n> .*`consul kv delete hostmonitor\/lock`$/);
+	assert.match(quotedAlert('certificate-ends', everyFinding) ?? '', /\*Warning or critical:\*/);
+	assert.equal(quotedAlert('no-such-code', everyFinding), undefined);
 });
 
 test('each finding code is an anchor of the runbook, and its own links resolve', () => {
-	const anchors = [...headings.map(anchorOf), ...(page.match(/(?<=<a id=")[^"]+/g) ?? [])];
+	const anchors = headings.map(anchorOf);
 	const links = [...findingCodes, ...(page.match(/(?<=\]\(#)[^)]+/g) ?? [])];
 	assert.deepEqual(
 		links.filter((link) => !anchors.includes(link)),

@@ -33,6 +33,7 @@ export function decideMissingReserves(
 		const [vector, service] = [vectors.get(host), serviceOf(host)];
 		const hasFailed =
 			vector && (isUpNowhere(vector) || decideVerdict(settings.matrix, vector) === 'recovery');
+		// While Nova does not answer, the last stored answer is kept.
 		const in_nova = service
 			? !service.isUp || service.isForcedDown
 			: !!last.down?.some((one) => one.name === name && one.in_nova);

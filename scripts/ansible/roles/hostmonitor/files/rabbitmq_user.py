@@ -25,6 +25,7 @@ from typing import Any, Callable
 Json = dict[str, Any]
 Rabbitmqctl = Callable[..., str]
 
+# The manual's table of rights is generated from TAGS and PERMISSIONS, so keep each on one line.
 TAGS = ["management"]
 # The user can delete the queues of compute hosts, but neither publish nor read a message.
 PERMISSIONS = {"configure": r"^compute(-alt)?\.", "write": "^$", "read": "^$"}

@@ -43,18 +43,18 @@ def fencing_points(facts: Facts) -> Points:
             "hostmonitor_fencing: no BMC is known, so hostmonitor cannot tell that a failed host has stopped. "
             f"To have the BMCs found and read, {BMC_LOGIN}. To have failed hosts powered off, also set "
             "hostmonitor_fencing: power-off. To confirm each failure yourself, without BMCs, set "
-            f"hostmonitor_fencing: verify. {NO_FENCING} See docs/ansible-fencing.md."
+            f"hostmonitor_fencing: verify. {NO_FENCING} See docs/install-ansible.md#fencing."
         )
     elif fencing["without_entry"]:
         yield (
             f"hostmonitor_bmc: fencing is enabled, but this variable is not set for {listed(fencing['without_entry'])},"
             " or uses an undefined variable. A host without a BMC is never evacuated automatically. "
-            f"To have the BMCs found, {BMC_LOGIN} for all hosts. {NO_FENCING} See docs/ansible-fencing.md."
+            f"To have the BMCs found, {BMC_LOGIN} for all hosts. {NO_FENCING} See docs/install-ansible.md#fencing."
         )
     if fencing["lacks_ceph_key"]:
         yield (
             "hostmonitor_block: the configuration for Ceph needs the key of a Ceph user. Set this variable to "
-            "{ key: KEY }. See docs/ceph-block.md#set-it-up."
+            "{ key: KEY }. See docs/fencing.md#set-up-the-blocklist."
         )
     hosts_by_error: dict[str, list[str]] = {}
     for machine in fencing["without_address"]:
@@ -185,7 +185,7 @@ def alert_points(facts: Facts) -> Points:
         yield (
             "hostmonitor_events: neither events nor metrics are set up, so nobody would learn that a failed host waits "
             "for an operator. Set hostmonitor_events (see docs/events.md). Or, if Prometheus has hostmonitor's alert "
-            "rules, add to hostmonitor_config: `metrics_dir: /var/lib/hostmonitor-metrics` (see docs/monitoring.md)."
+            "rules, add to hostmonitor_config: `metrics_dir: /var/lib/hostmonitor-metrics` (see docs/events.md#prometheus)."
         )
 
 

@@ -96,9 +96,9 @@ argument_specs:
           on any host.
         type: str
       hostmonitor_renew_credential:
-        description: Set it to C(true) to replace an OpenStack credential of an earlier release that lacks a right. A credential
-          with the dedicated role C(hostmonitor) may not act on VMs, as C(start_vms) and C(evacuate_vms) must. That of
-          0.8.0 may not read why an evacuation has failed, nor that of 0.5.0 who has stopped a VM.
+        description: Set it to C(true) to replace an OpenStack credential that lacks a right. A credential with the dedicated
+          role C(hostmonitor) may not act on VMs, as C(start_vms) and C(evacuate_vms) must. An old one may also lack the
+          rights to read why an evacuation has failed, and who has stopped a VM.
         type: bool
         default: false
       hostmonitor_segment:
