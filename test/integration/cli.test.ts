@@ -98,7 +98,10 @@ describe('hostmonitor', () => {
 		assert.match(online, /^ {2}KV: readable, active controllers: controller-1$/m);
 		assert.match(online, /^ {2}Masakari: reachable, 2 hosts\b/m);
 		// As after `import`, the configuration has no `agents`, and the hosts no reachability checks.
-		assert.match(online, /warning: .*compute-1.*reachability\.md.* \[reaches-missing\]$/m);
+		assert.match(
+			online,
+			/warning: .*compute-1.*install-manual\.md#add-the-reachability-checks.* \[reaches-missing\]$/m,
+		);
 		assert.doesNotMatch(online, /warning(?!.*\[reaches-missing\])/);
 	});
 

@@ -259,7 +259,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'vms-unlisted': ({ of }) => ({
 		summary: `Nova did not list the VMs of ${of}`,
 		outlook: 'While that fails, vm_disks: ask holds every failed host.',
-		next: `check Nova's speed, and the permissions and Neutron's service_type in ${permissions}.`,
+		next: `check Nova's speed, the permissions in ${permissions}, and Neutron's service_type in docs/openstack-settings.md#each-service-needs-its-service_type.`,
 	}),
 	'nova-refuses': ({ request, tokenFault, cinderType }) =>
 		tokenFault

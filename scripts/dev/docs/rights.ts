@@ -102,7 +102,10 @@ function consulRows(): Row[] {
 		[agentRules('NODE'), "Each agent's own token"],
 		[serviceRules, "The token that registers hostmonitor's health checks"],
 		[reachCheckRules, 'The token that registers the reachability checks'],
-		[hiddenChecksRules, "The tokens that compute hosts have, because the checks name tenants' VMs"],
+		[
+			hiddenChecksRules,
+			"The compute hosts' agent tokens and the default token that hostmonitor creates, because the checks name tenants' VMs",
+		],
 	];
 	return policies.map(([rules, purpose]) => ['Consul', aclText(rules), purpose]);
 }

@@ -319,9 +319,9 @@ const options = {
 	},
 	renew: {
 		help: [
-			'with --keys: replace a credential that lacks a right. An old one may not read why an',
-			'evacuation has failed or who has stopped a VM, and one with the role hostmonitor may',
-			'not act on VMs',
+			'with --keys: replace a credential that lacks a right. An old one may lack the rights',
+			'to read why an evacuation has failed and who has stopped a VM, and one with the role',
+			'hostmonitor cannot act on VMs',
 		],
 	},
 	revoke: {

@@ -181,7 +181,7 @@ test("after the manual's steps the hosts are protected, and the other program ke
 
 test('validate --online says what these agents must do at a shutdown', async () => {
 	const { all } = await hostmonitor('validate', '--online');
-	assert.match(all, /leave_on_terminate.*existing-consul\.md#clean-shutdowns/s);
+	assert.match(all, /leave_on_terminate.*install-manual\.md#clean-shutdowns/s);
 });
 
 test('a clean shutdown is held, and a later crash of another host is reported', async () => {

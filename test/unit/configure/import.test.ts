@@ -58,7 +58,7 @@ ${consulSection}matrix_config_file = matrix.yaml
 	});
 	assert.match(yaml, /^# disable_ipmi_check = false: .* see docs\/fencing\.md$/m);
 	assert.match(yaml, /^# restrict_to_remotes had no effect/m);
-	assert.match(yaml, /^# .*docs\/reachability\.md/m);
+	assert.match(yaml, /^# .*docs\/install-manual\.md#add-the-reachability-checks/m);
 	assert.match(yaml, /^# api_retry_max = 12: has no equivalent/m);
 	assert.match(yaml, /^# debug = false: has no equivalent/m);
 	assert.match(yaml, /^# {5}cacert: \/etc\/ssl\/cloud\.pem$/m);

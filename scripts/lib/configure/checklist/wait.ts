@@ -42,11 +42,13 @@ function pointWithForceDown(waitMs: number, isShortForNova: boolean, config: Con
 	if (mode !== 'act')
 		return isShortForNova
 			? note(`${wait}: safe in mode act, but too short for Masakari's own host monitor`)
-			: ok(`${wait}: safe. In mode act, ${option} may be ${neededMs / 1000}: see docs/fencing.md`);
+			: ok(
+					`${wait}: safe. In mode act, ${option} may be ${neededMs / 1000}: see docs/fencing.md#shorten-masakaris-wait`,
+				);
 	if (fencing.mode === 'power-off' && waitMs - neededMs >= minWasteMs)
 		return note(
 			`${wait}: safe, but a fenced host's VMs are down for ${secondsText(waitMs - neededMs)} longer than needed`,
-			`if the conditions in docs/fencing.md hold, such as ${neededMs > 0 ? 'an NFS lease of at most 90s' : 'no disk or volume on NFS'}, ${setWaitText(neededMs)}`,
+			`if the conditions in docs/fencing.md#shorten-masakaris-wait hold, such as ${neededMs > 0 ? 'an NFS lease of at most 90s' : 'no disk or volume on NFS'}, ${setWaitText(neededMs)}`,
 		);
 	const limit = waitMs < nfsWaitMs ? '. It is too short for any volume on NFS' : '';
 	return ok(`${wait}: safe, because hosts are forced down in Nova${limit}`);

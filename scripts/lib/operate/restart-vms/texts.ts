@@ -92,7 +92,7 @@ function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 		'stray-guest': step.strayGuest
 			? `an evacuation may have left a guest of it behind. ${strayGuestStep(step.strayGuest.guest, step.strayGuest.source)}, and this command again.`
 			: '',
-		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed its duplicate. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
+		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed the duplicate. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
 		'stray-bindings': step.strayBindings ? strayBindingsText({ id, host }, step.strayBindings) : '',
 		'out-of-service': isRecoveryOpen
 			? `${host} has booted, but cannot return to service before Masakari's recovery has ended. Power it off, and run this command again.`

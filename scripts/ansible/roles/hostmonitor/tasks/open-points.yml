@@ -102,7 +102,7 @@
     that: "'mon_host' in _hostmonitor_block"
     fail_msg: >-
       hostmonitor_block: no ceph.conf of nova-compute or cinder-volume names the monitors. Add mon_host to this variable.
-      Nothing was changed. See docs/fencing.md#set-up-the-blocklist.
+      Nothing was changed. See docs/install-ansible.md#crash-dumps-and-cephs-blocklist.
     quiet: true
   when: _hostmonitor_has_block | bool
   run_once: true
