@@ -185,7 +185,8 @@ def alert_points(facts: Facts) -> Points:
         yield (
             "hostmonitor_events: neither events nor metrics are set up, so nobody would learn that a failed host waits "
             "for an operator. Set hostmonitor_events (see docs/events.md). Or, if Prometheus has hostmonitor's alert "
-            "rules, add to hostmonitor_config: `metrics_dir: /var/lib/hostmonitor-metrics` (see docs/events.md#prometheus)."
+            "rules, add to hostmonitor_config: `metrics_dir: /var/lib/hostmonitor-metrics` "
+            "(see docs/events.md#prometheus)."
         )
 
 
