@@ -21,7 +21,8 @@ def read_cell(transport_url: str) -> Any:
         pathlib.Path(etc, "nova/nova.conf").write_text(f"[DEFAULT]\ntransport_url = {transport_url}\n")
         command = [sys.executable, str(ROLE / "files/read_openstack.py"), etc, etc, "compute"]
         output = subprocess.check_output(command, env={"HOSTMONITOR_PROC": etc}, text=True)
-    assert "s3" not in output, output
+    # The folder's random name can contain the password by chance.
+    assert "s3" not in output.replace(etc, ""), output
     return next(iter(rabbitmq.cells_of(json.loads(output), [])), None)
 
 
