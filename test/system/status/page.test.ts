@@ -262,7 +262,8 @@ for (const source of ['a file', 'a web server']) {
 		const options = { now: write(failedSwitch), viewport: { width: 1400, height: 500 } };
 		const page = await openCheckedPage(t, browser, `${url}#host=r1-n3`, options);
 		await page.click('#all-vms');
-		await page.evaluate('scrollTo(0, 123)');
+		// The second headline has one line more, for which the browser would otherwise scroll on.
+		await page.evaluate('document.body.style.overflowAnchor = "none"; scrollTo(0, 123)');
 		write(failedEvacuation, { writtenAt: options.now + 10_000 });
 		await page.clock.fastForward(10_000);
 		await untilShown(page, '#problems', 'recovery-failed');
