@@ -161,8 +161,9 @@ test('a host that is cut off with its BMC is blocked, reported, and unblocked on
 	// The finding needs only a heartbeat. Gossip can take half a minute longer to find the host.
 	await testbed.until('the host is back', ({ incidents }) => !incidents[silentHost]);
 	// Other controllers can close the incident, on probes alone. The command reads its own agent, and
-	// refuses a host that is passing in the catalog but still failed in that agent's gossip.
-	await untilAliveInGossip(testbed.controller.agent('storage').http, silentHost);
+	// refuses a host that is passing in the catalog but still failed in that agent's gossip. It also
+	// waits for the other networks, which could take longer than `runBundle` allows.
+	for (const { http } of testbed.controller.agents) await untilAliveInGossip(http, silentHost);
 	const returned = await run('scripts/hostmonitor', 'return', silentHost);
 	assert.equal(returned.exitCode, 0, returned.all);
 	assert.deepEqual(await ceph.blocked(), []);
