@@ -39,7 +39,7 @@ export const requestsOf = (
 			: [],
 	);
 
-const isRefusal = ({ error }: ActionEvent): boolean =>
+export const isRefusal = ({ error }: ActionEvent): boolean =>
 	error !== null && refusalPattern.test(error) && !lateShortagePattern.test(error);
 
 /**

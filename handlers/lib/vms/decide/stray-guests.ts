@@ -97,8 +97,9 @@ function entryAfter(history: VmHistory, list: VmList): StrayGuest | undefined {
 	const { vm, last, evacuations } = history;
 	const suspects = suspectRecords(history);
 	// Nova deletes the records with their VM, but not a stray guest. So only records that Nova still
-	// lists can take a host off the entry.
-	const isStillListed = (id: number) => evacuations.some((record) => record.id === id);
+	// lists with their destination can take a host off the entry.
+	const isStillListed = (id: number) =>
+		evacuations.some((record) => record.id === id && record.to !== null);
 	const mayShrink = last?.records !== undefined && recordsOf(last).every(isStillListed);
 	const lastHosts = (last?.hosts ?? []).filter(
 		(host) => !mayShrink || suspects.some(({ to }) => to === host),

@@ -22,6 +22,7 @@ import {
 } from '../decide/old-requests.ts';
 import { type Circumstances, type VmReading, withNovaDate } from '../decide/reading.ts';
 import { mayBeRefused, requestsOf, withReason } from '../decide/refusals.ts';
+import { sharedRecordOf, withHiddenFailure } from '../decide/shared-records.ts';
 import { harmlessRecords } from '../decide/stray-guests.ts';
 import { logsToRead } from '../decide/update.ts';
 
@@ -110,6 +111,18 @@ async function readCurrentRecords(
 	return withHarmlessMarked(explained, harmlessRecords(explained, isHostOff));
 }
 
+/** Returns the records with the failures that a shared record hides. */
+const readHiddenFailures = (
+	evacuations: readonly Evacuation[],
+	elsewhere: ReadonlyMap<string, Vm | null>,
+	{ nova, clock, requestStartDeadline }: ReadContext,
+): Promise<Evacuation[]> =>
+	mapWithLimit(evacuations, maxParallelRequests, async (record) => {
+		const shared = sharedRecordOf(record, evacuations, elsewhere.get(record.vm));
+		if (!shared || clock.uptime() > requestStartDeadline) return record;
+		return withHiddenFailure(record, (await readEventsOf(shared, nova)) ?? [], evacuations);
+	});
+
 /** A VM that is being deleted need not run again, so a list that lacks it does no harm. */
 const isStillOn = (host: string, vm: Vm | null): boolean =>
 	vm?.host === host && vmConditionOf(vm) !== 'deleted';
@@ -194,7 +207,13 @@ export async function readVms(
 	if ([...elsewhere.values()].some((vm) => isStillOn(found.service.host, vm)))
 		return failed({ ok: false, error: `Nova has listed only some of the VMs on ${name}` });
 	const departures = records && mayHaveOldRequests(list) ? departuresIn(records.value, list) : [];
-	const reading = { ...found, onHost: onHost.value, evacuations, departures, elsewhere };
+	const reading = {
+		...found,
+		onHost: onHost.value,
+		evacuations: await readHiddenFailures(evacuations, elsewhere, context),
+		departures,
+		elsewhere,
+	};
 	const logged = new Set([
 		...nextToStart(list, context),
 		...logsToRead(list, reading, circumstances),
