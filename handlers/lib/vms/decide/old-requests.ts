@@ -63,11 +63,11 @@ export const vanishedVms = (
 export function unreadQueueAfter(
 	last: VmList,
 	{ heard_at = Infinity }: VmList,
-	{ departures = [], logs }: VmReading,
+	{ departures = [], logs }: Pick<VmReading, 'departures' | 'logs'>,
 	now: EpochMs,
 ): Pick<VmList, 'has_unread_queue' | 'departed'> {
 	const hasHadTime = now - heard_at >= timersMs.powerStateSync;
-	const unjudged = vanishedVms(last, departures).filter((id) => !hasHadTime && !logs.has(id));
+	const unjudged = vanishedVms(last, departures).filter((id) => !logs.has(id));
 	if (unjudged.length === 0 && departures.every(({ vm }) => hasHadTime && logs.has(vm))) return {};
 	const earlier = Object.entries(last.departed ?? {}).filter(([id]) => unjudged.includes(id));
 	// The records are in the order of their age, the newest first.
@@ -80,15 +80,18 @@ export function unreadQueueAfter(
 const requestsBefore = ({ createdAt = -Infinity }: Evacuation, log: ActionLog): VmAction[] =>
 	log.filter(({ user, at = Infinity }) => user !== null && at <= createdAt);
 
-/** A change that is dated before its own request came after Nova's clock was set back, so it may be recent. */
-const hasChangedSince = ({ at = 0, changedAt = at }: VmAction, since: EpochMs): boolean =>
-	changedAt > since || changedAt < at - timersMs.clockSkew;
+/**
+ * A change that is dated before its own request may be recent, because the compute host's clock dates it, and
+ * may be behind. That counts only for a request since `queuedSince`: an older one cannot have waited in the queue.
+ */
+const hasChangedSince = ({ at = 0, changedAt = at }: VmAction, since: EpochMs, queuedSince = 0) =>
+	changedAt > since || (at >= queuedSince && changedAt < at - timersMs.clockSkew);
 
 /** Returns the name of the most harmful request that the host has taken after this move of a VM. */
 export function replayedActionOf(record: Evacuation, log: ActionLog, list: VmList) {
 	const movedAt = Math.max(record.createdAt ?? Infinity, earliestNovaDateMs(list));
 	const names = requestsBefore(record, log).flatMap((action) =>
-		hasChangedSince(action, movedAt) ? action.name : [],
+		hasChangedSince(action, movedAt, earliestNovaDateMs(list)) ? action.name : [],
 	);
 	return names.find(startsGuest) ?? names.find((name) => stateChangingActions.includes(name));
 }
