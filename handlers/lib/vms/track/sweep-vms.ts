@@ -67,28 +67,32 @@ async function listBootedHosts(
 	return (await mapWithLimit(suspects, maxParallelRequests, listIfBooted)).some(Boolean);
 }
 
-/** Gives a list to each evacuated host that has started unobserved, and so may have replayed a request. */
+const progressAfter = (failure: NovaFailure): SweepProgress => ({
+	kind: failureReasonOf(failure) === 'refused' ? 'refused' : 'unanswered',
+});
+
+/**
+ * Gives a list to each evacuated host that has started unobserved, and so may have replayed a request.
+ * Returns why it has not finished, or null if it has.
+ */
 async function listStartedHosts(sweep: VmSweep, world: World, context: SweepContext) {
 	const started = await context.nova.readEvacuatedHosts('completed');
-	if (!started.ok) return started;
+	if (!started.ok) return progressAfter(started);
 	const byName = [...started.value].map(
 		([name, at]) => [hostIdOf(name), { name, startedAt: at }] as const,
 	);
 	const monitored = hostsOfConsul(world);
 	for (const [host, start] of rekeyByHost(new Map(byName), monitored)) {
 		if (!monitored.has(host) || !hasStartedUnseen(host, start.startedAt, sweep, world)) continue;
-		if (context.clock.uptime() > context.requestStartDeadline) break;
+		if (context.clock.uptime() > context.requestStartDeadline)
+			return { kind: 'unanswered' } as const;
 		const onHost = await context.nova.readVms(start.name);
-		if (!onHost.ok) return onHost;
+		if (!onHost.ok) return progressAfter(onHost);
 		const list = listOfUnseenStart(start, onHost.value, world);
 		await putAnnotation(context, world.stored, 'must-run', host, list);
 	}
-	return started;
+	return null;
 }
-
-const progressAfter = (failure: NovaFailure): SweepProgress => ({
-	kind: failureReasonOf(failure) === 'refused' ? 'refused' : 'unanswered',
-});
 
 async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 	const { nova, clock } = context;
@@ -103,10 +107,8 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 		marker = page.value.length === stoppedVmsPerPage ? page.value.at(-1)?.id : undefined;
 	} while (marker && clock.uptime() <= context.requestStartDeadline);
 	// This comes last, because a host that has a list is not searched for earlier stops.
-	const started = marker ? null : await listStartedHosts(sweep, world, context);
-	return started?.ok === false
-		? progressAfter(started)
-		: ({ kind: 'read', marker, hasFoundHost } as const);
+	const unfinished = marker ? null : await listStartedHosts(sweep, world, context);
+	return unfinished ?? ({ kind: 'read', marker, hasFoundHost } as const);
 }
 
 /** Goes on with the search after an observation gap, for as many pages as the time allows. */
