@@ -86,11 +86,11 @@ export function allowManyListeners(signal: AbortSignal): AbortSignal {
 	return signal;
 }
 
-/** Waits for `work`, but for no longer than `ms`. The work itself goes on. */
-export async function waitAtMost(ms: number, work: Promise<unknown>, clock: Clock): Promise<void> {
+/** Returns the result of `work`, or null if that takes longer than `ms`. The work itself goes on. */
+export function waitAtMost<T>(ms: number, work: Promise<T>, clock: Clock): Promise<T | null> {
 	let stop = () => {};
-	const timeout = new Promise<void>((resolve) => {
-		stop = clock.every(ms, resolve);
+	const timeout = new Promise<null>((resolve) => {
+		stop = clock.every(ms, () => resolve(null));
 	});
-	await Promise.race([work, timeout]).finally(stop);
+	return Promise.race([work, timeout]).finally(stop);
 }

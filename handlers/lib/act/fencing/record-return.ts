@@ -17,6 +17,7 @@ import {
 } from '../../decide/fencing/early-return.ts';
 import { isAnyVmMoving, statusWith } from '../../decide/incident/evacuations.ts';
 import type { StepOf } from '../../decide/steps.ts';
+import { waitAtMost } from '../../io/clock.ts';
 import { putAnnotation, readStored } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
@@ -115,7 +116,7 @@ export async function recordUnlessRefuted(
 		const reading = fence.readPower(host, undefined, { primaryMs });
 		const [hasEnded, answer] = await Promise.all([
 			hasEvacuationEnded(incident, context),
-			Promise.race([reading, clock.sleep(maxRefutationMs).then(() => null)]),
+			waitAtMost(maxRefutationMs, reading, clock),
 		]);
 		const now = clock.now();
 		if (hasEnded || answer?.kind === 'off') return;
