@@ -44,6 +44,8 @@ export type Impairment =
 			readonly about: readonly string[];
 			/** In place of its code's. */
 			readonly graceMs?: number;
+			/** A pause is in force, so a warning does not show that the fault has become smaller. */
+			readonly isInPause?: boolean;
 	  }
 	| { readonly kind: 'undecided'; readonly code: Code };
 
@@ -219,5 +221,8 @@ export function decideImpairments(findings: readonly Finding[], plan: Plan): Imp
 			...ofCycle,
 			...alertCodes.map(undecided),
 		];
-	return [...ofControllers(world), ...ofCycle, ...ofBmcs(plan), ...ofChecks(plan)];
+	const isInPause = pausesInForce(world).length > 0;
+	return [...ofControllers(world), ...ofCycle, ...ofBmcs(plan), ...ofChecks(plan)].map((one) =>
+		one.kind === 'found' ? { ...one, isInPause } : one,
+	);
 }

@@ -129,6 +129,28 @@ test('one missed reading of a BMC sends nothing, and the loss of all BMCs pages'
 	assert.deepEqual(await eventsIn(3), ['critical bmc-unreadable']);
 });
 
+test('a second loss of all BMCs pages, although one BMC has stayed unreadable since the first', async () => {
+	const { failBmcs, eventsIn } = await openCloud();
+	await failBmcs(['n1', 'n2', 'n3']);
+	assert.deepEqual(await eventsIn(3), ['critical bmc-unreadable']);
+	await failBmcs(['n1']);
+	const whilePartial = await eventsIn(30);
+	await failBmcs(['n1', 'n2', 'n3']);
+	assert.deepEqual(await eventsIn(3), ['critical bmc-unreadable']);
+	assert.deepEqual(whilePartial, ['warning bmc-unreadable']);
+});
+
+test('a pause during the loss of all BMCs sends nothing, and neither does its end', async () => {
+	const cloud = await openCloud();
+	const setPause = byKey('paused', { pauses: { ann: overrideOf() } });
+	await cloud.failBmcs(['n1', 'n2', 'n3']);
+	assert.deepEqual(await cloud.eventsIn(3), ['critical bmc-unreadable']);
+	for (const isOn of [true, false]) {
+		await setPause(cloud, isOn);
+		assert.deepEqual(await cloud.eventsIn(30), []);
+	}
+});
+
 test('the BMC of a host that has failed, or is in maintenance, sends nothing', async () => {
 	const { sandbox, failBmcs, eventsIn } = await openCloud();
 	sandbox.hosts = { ...sandbox.hosts, n1: 'down/down/down' };
