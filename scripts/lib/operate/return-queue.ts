@@ -8,6 +8,7 @@ import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { countOldCopies } from '#core/decide/incident/evacuations.ts';
 import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import { nameListText } from '#core/messages/text.ts';
+import { hostIdOf } from '#core/model/names.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/nova.ts';
@@ -48,24 +49,38 @@ async function readIsReportedOrEvacuated(
 	return countOldCopies(recordsOfService(records.value, service.value ?? undefined, stored)) > 0;
 }
 
-/** Returns why a deletion may only seem to work, or `unknown` if Nova does not answer. */
-async function readDoubtAboutLogin(
+/** Reads the queues that the login sees, and Nova's services, which show the queues that it should see. */
+async function readVisibleQueues(
 	world: World,
 	rabbitmq: NonNullable<OperatorContext['rabbitmq']>,
 	nova: OperatorContext['nova'],
 ) {
 	const listed = await rabbitmq.readQueueHosts();
+	return { listed, services: listed.ok && nova ? await readServices(nova, world) : null };
+}
+
+/** They are the same for all hosts, so they are read once for each observation. */
+const visibleByWorld = new WeakMap<World, ReturnType<typeof readVisibleQueues>>();
+
+/**
+ * Returns why the deletion of this host's queue may only seem to work, or `unknown` if Nova does not
+ * answer. A running host whose queue is hidden shows that the login lacks a cell now, and any host may
+ * be in that cell. A dead host's queue may have been deleted since, so it says nothing about other hosts.
+ */
+function doubtAboutLogin(
+	name: string,
+	{ listed, services }: Awaited<ReturnType<typeof readVisibleQueues>>,
+	world: World,
+) {
 	if (!listed.ok) return { cause: `the queues cannot be listed (${listed.error})` };
-	const services = nova && (await readServices(nova, world));
 	if (services?.ok === false) return 'unknown' as const;
-	const unseenBefore = publishedUnseenHosts(world.stored, Object.keys(world.stored.views));
+	const unseenBefore = publishedUnseenHosts(world.stored, Object.keys(world.stored.views)).filter(
+		(host) => host === hostIdOf(name),
+	);
 	const unseen = storedHostsWithUnseenQueues(listed.names, unseenBefore, { ...world, services });
 	const cause = `hostmonitor's login does not see the queues of ${nameListText(unseen)}`;
 	return unseen.length > 0 ? { cause } : null;
 }
-
-/** That is the same for all hosts, so it is read once for each observation. */
-const doubtsByWorld = new WeakMap<World, ReturnType<typeof readDoubtAboutLogin>>();
 
 /**
  * Returns null if the host has no queue that could do harm, and `unknown` if Nova has to be asked again.
@@ -85,11 +100,12 @@ export async function deleteQueueBeforeBoot(
 	if (!rabbitmq)
 		return { name, cause: 'the configuration has no section rabbitmq', hasFailed: false };
 	const failed = (cause: string) => ({ name, cause, hasFailed: true });
+	// The list comes first, because it cannot show a queue that has been deleted.
+	const reading = visibleByWorld.get(world) ?? readVisibleQueues(world, rabbitmq, nova);
+	visibleByWorld.set(world, reading);
+	const found = doubtAboutLogin(name, await reading, world);
 	const error = !isDryRun && (await deleteQueues([name], { rabbitmq, log })).get(name);
 	if (error) return failed(`its deletion has failed (${error})`);
-	const doubt = doubtsByWorld.get(world) ?? readDoubtAboutLogin(world, rabbitmq, nova);
-	doubtsByWorld.set(world, doubt);
-	const found = await doubt;
 	return found === 'unknown' || found === null ? found : failed(found.cause);
 }
 

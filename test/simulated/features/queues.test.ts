@@ -115,6 +115,49 @@ test('a cell without permissions is told, also after its last host has died, and
 	assert.equal(cloud.machine('n01').state, 'off');
 });
 
+/** n01 is evacuated while its queue is hidden. */
+async function afterHiddenHostHasDied(variant?: Variant) {
+	const story = await startWithLogin(variant);
+	story.broker.hostsInOtherCell = new Set(['n01']);
+	await story.wait(300);
+	await story.evacuateWithWaitingStart();
+	return story;
+}
+
+test('the warning about a dead host ends on all controllers once one has deleted its queue', async () => {
+	const { broker, run, wait, codes } = await afterHiddenHostHasDied();
+	broker.hostsInOtherCell = new Set();
+	await wait(600);
+	assert.equal(broker.hasQueue('n01'), false);
+	assert.deepEqual(
+		codes().filter((code) => code.endsWith('queues-unseen')),
+		['controller-fails queues-unseen', 'controller-back queues-unseen'],
+	);
+	assert.ok((await run(returnHost, 'n01 --power-on')).ok);
+});
+
+test('return --power-on trusts its deletion of a queue that it is the first to see', async () => {
+	const { broker, run } = await afterHiddenHostHasDied();
+	broker.hostsInOtherCell = new Set();
+	const { ok, text } = await run(returnHost, 'n01 --power-on');
+	assert.ok(ok, text);
+});
+
+test('the hidden queue of a dead host keeps no other host off, but that of a running host does', async () => {
+	const { cloud, broker, run, until, wait, events } = await afterHiddenHostHasDied({
+		hostCount: 9,
+		otherSettings: { storm: { at_once: 2, per_hour: 9 } },
+	});
+	await wait(600);
+	cloud.machine('n02').enter('off');
+	await until(() => events.some(({ kind, host }) => kind === 'host-recovered' && host === 'n02'));
+	broker.hostsInOtherCell = new Set(['n01', 'n03']);
+	assert.match((await run(returnHost, 'n02 --power-on')).text, /does not see the queues of.* n03/);
+	broker.hostsInOtherCell = new Set(['n01']);
+	const { ok, text } = await run(returnHost, 'n02 --power-on');
+	assert.ok(ok, text);
+});
+
 test('without the section, return --power-on asks before it starts an evacuated host', async () => {
 	const { cloud, run, until, events } = await startCloud({ keepsQueues: true });
 	cloud.machine('n01').fail('off', 100);

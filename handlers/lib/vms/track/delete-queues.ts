@@ -26,23 +26,31 @@ export async function deleteQueues(names: readonly string[], { rabbitmq, log }: 
 /** A run of the check has time for so many. A later one takes the others. */
 const maxHostsInOneRun = 64;
 
-/** Lists the queues, and in `mode: act` deletes those that are left of dead hosts. */
+/**
+ * Lists the queues, and in `mode: act` deletes those that are left of dead hosts. `deleted` has the
+ * hosts whose queues were in the list, and are now gone.
+ */
 export async function keepQueuesDeleted(
 	facts: QueueFacts,
 	unseenBefore: readonly string[],
 	context: QueueContext & Pick<Context, 'clock'>,
-): Promise<QueueTrouble> {
+): Promise<QueueTrouble & { readonly deleted: readonly string[] }> {
 	const listed = await context.rabbitmq.readQueueHosts();
 	const dead = facts.settings.mode === 'act' ? hostsWithDeadQueues(facts) : [];
 	// The list can fail while one node of RabbitMQ is dead, and a deletion still work.
 	const due = dead.filter((name) => !listed.ok || listed.names.has(name));
-	const inTurn = fromRandomStart(maxHostsInOneRun, due, context.clock.random);
+	const inTurn = fromRandomStart(maxHostsInOneRun, due, context.clock.random).slice(
+		0,
+		maxHostsInOneRun,
+	);
+	const undeleted = await deleteQueues(inTurn, context);
 	return {
 		listError: listed.ok ? null : listed.error,
 		unseen:
 			listed.ok && facts.services?.ok
 				? storedHostsWithUnseenQueues(listed.names, unseenBefore, facts)
 				: null,
-		undeleted: await deleteQueues(inTurn.slice(0, maxHostsInOneRun), context),
+		undeleted,
+		deleted: listed.ok ? inTurn.filter((name) => !undeleted.has(name)) : [],
 	};
 }

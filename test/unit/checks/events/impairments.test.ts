@@ -8,8 +8,9 @@ import { queueAndSendEvents, queueInMemory } from '#checks/events/send-events.ts
 import { checkMasakari } from '#checks/masakari/check.ts';
 import type { Code, Finding } from '#checks/model/finding.ts';
 import { alertCodes, findingTraits } from '#checks/model/finding-traits.ts';
-import { publishFindings } from '#checks/publish-findings.ts';
+import { forgetUnseenHosts, publishFindings } from '#checks/publish-findings.ts';
 import { finding } from '#checks/report/findings/findings.ts';
+import { publishedUnseenHosts } from '#checks/report/findings/vms/queue-findings.ts';
 import { plan } from '#core/decide/plan.ts';
 import { updateBmcFaults } from '#core/kv/store.ts';
 import type { BmcFault } from '#core/model/kv.ts';
@@ -228,6 +229,17 @@ test('the failure of an unprotected host is no all-clear', async () => {
 	};
 	assert.deepEqual(await eventsWith('down/down/down'), []);
 	assert.deepEqual(await eventsWith('up/up/up'), ['info out-of-service']);
+});
+
+const unseen = (...names: string[]) => finding('queues-unseen', 1, { names });
+
+test('a run that began before another controller deleted a queue does not call it unseen again', async () => {
+	const { sandbox, publish } = await openCloud();
+	await publish('c2', [unseen('n1', 'n2', 'n3')]);
+	const stored = storedIn(sandbox);
+	await forgetUnseenHosts(sandbox.open('c1'), stored, ['n1']);
+	await publishFindings(sandbox.open('c2'), { stored, now }, 'masakari', [unseen('n1', 'n2')]);
+	assert.deepEqual(publishedUnseenHosts(storedIn(sandbox), ['c2']), ['n2', 'n3']);
 });
 
 test('a token that is unfit for start_vms is one warning, which a failed test does not end', async () => {
