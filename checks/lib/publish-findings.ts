@@ -9,6 +9,7 @@ import { isSameJson, type Stored } from '#core/model/world.ts';
 import type { Finding } from './model/finding.ts';
 import {
 	findingsToPublish,
+	hostsThatMayHide,
 	needsProtection,
 	type ProtectedCloud,
 	publishedRenewalMs,
@@ -37,9 +38,9 @@ export async function publishFindings(
 	const current = findingsToPublish(found, cloud);
 	const isHidden = (host: string) => hasFailed(host) && needsProtection(host, cloud);
 	const kept = before.filter(
-		({ code, hosts }) =>
-			(isPartial || undecided.includes(code) || hosts.some(isHidden)) &&
-			!current.some((one) => one.code === code),
+		(last) =>
+			(isPartial || undecided.includes(last.code) || hostsThatMayHide(last).some(isHidden)) &&
+			!current.some((one) => one.code === last.code),
 	);
 	const findings = [...current, ...kept];
 	if (isSameJson(findings, before) && Math.abs(now - at) < publishedRenewalMs) return;

@@ -29,6 +29,7 @@ import { fullDiskFindings } from '../../report/findings/protection/limit-finding
 import { storedReserveFindings } from '../../report/findings/protection/reserved-hosts.ts';
 import { silentControllerFindings } from '../../report/findings/protection/silent-controllers.ts';
 import {
+	hostsThatMayHide,
 	needsProtection,
 	publishedCodes,
 	publishedLifetimeMs,
@@ -134,7 +135,8 @@ function ofChecks({ world, hosts }: Plan): Impairment[] {
 			const isLost = code === 'segment-host-unseen' && !!facts && isUpNowhere(facts.vector);
 			return facts?.verdict === 'recovery' || isLost;
 		};
-		if (worst.hosts.length > 0 && worst.hosts.every(hasFailed)) return undecided(code);
+		const named = hostsThatMayHide(worst);
+		if (named.length > 0 && named.every(hasFailed)) return undecided(code);
 		const finders = foundByText(current.map(({ controller }) => controller));
 		const parts = { ...worst.parts, evidence: sentences(finders, worst.parts.evidence) };
 		const level = levelOf(worst.is_critical && findingTraits[code].effect === 'foretells', world);

@@ -41,6 +41,13 @@ export const publishedCodes = alertCodes.filter((code) =>
 const hostsOf = (found: Finding): string[] =>
 	found.code === 'queues-unseen' ? found.why.names.map(hostIdOf) : [found.host ?? []].flat();
 
+/**
+ * Returns the hosts whose outage may cause or hide a published finding. The hosts of `queues-unseen` are
+ * not among them: that finding is about hostmonitor's login, and matters most once they have failed.
+ */
+export const hostsThatMayHide = ({ code, hosts }: PublishedFinding): readonly string[] =>
+	code === 'queues-unseen' ? [] : hosts;
+
 /** Returns one finding for each code, so that the value does not grow with the cloud. */
 export function findingsToPublish(
 	findings: readonly Finding[],

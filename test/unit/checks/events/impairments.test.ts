@@ -233,6 +233,23 @@ test('the failure of an unprotected host is no all-clear', async () => {
 
 const unseen = (...names: string[]) => finding('queues-unseen', 1, { names });
 
+test('the failure of a host does not hide that its queue is unseen', async () => {
+	const { sandbox, publish, eventsIn } = await openCloud();
+	sandbox.hosts = { ...sandbox.hosts, n1: 'down/down/down' };
+	await publish('c1', [unseen('n1')]);
+	assert.deepEqual(await eventsIn(4), ['warning queues-unseen']);
+});
+
+test('the warning about an unseen queue ends although its host is still down', async () => {
+	const { sandbox, publish, eventsIn } = await openCloud();
+	await publish('c1', [unseen('n1')]);
+	assert.deepEqual(await eventsIn(4), ['warning queues-unseen']);
+	sandbox.hosts = { ...sandbox.hosts, n1: 'down/down/down' };
+	const cloud = { stored: storedIn(sandbox), now };
+	await publishFindings(sandbox.open('c1'), cloud, 'masakari', [], { hasFailed: () => true });
+	assert.deepEqual(await eventsIn(2), ['info queues-unseen']);
+});
+
 test('a run that began before another controller deleted a queue does not call it unseen again', async () => {
 	const { sandbox, publish } = await openCloud();
 	await publish('c2', [unseen('n1', 'n2', 'n3')]);
