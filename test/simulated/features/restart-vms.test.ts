@@ -250,6 +250,30 @@ test('a VM that was evacuated twice is started only after that is acknowledged',
 	assert.match((await run(restartVms, 'n01')).text, /^1 of 1 VM runs again/m);
 });
 
+test('an evacuation by hand that fails on its destination pages, also long after acknowledge', async () => {
+	const { cloud, run, until, wait, own, pages } = await startCloud({ vmCount: 1 });
+	const [{ nova }, [vm = assert.fail()]] = [cloud, own];
+	nova.fullHosts = new Set(cloud.hosts);
+	cloud.machine('n01').fail('hung', 20);
+	await until(() => cloud.masakari.rows[0]?.status === 'failed');
+	await wait(120);
+	assert.ok((await run(acknowledge, 'n01')).ok);
+	await wait(2 * 3600);
+	const before = pages().length;
+	nova.fullHosts = new Set();
+	assert.equal(evacuate(nova, vm, 'admin', 'n02'), 200);
+	// A reset during the rebuild makes it fail after the destination has started its guest.
+	nova.update(vm, { state: 'error', task: null });
+	await wait(300);
+	assert.deepEqual([vm.host, [...vm.copies.keys()]], ['n01', ['n02']]);
+	const later = pages().slice(before);
+	assert.deepEqual(
+		later.map(({ code }) => code),
+		['evacuated-twice'],
+	);
+	assert.match(later[0]?.text ?? '', /went to n02/);
+});
+
 test('a recovery that 0.6.0 has seen stall stays stalled, and is finished and counted', async () => {
 	const { cloud, run, until, untilFinding, wait, events } = await startCloud({ vmCount: 7 });
 	const { kv, nova, engine } = cloud;
