@@ -1,6 +1,7 @@
 /** Deletes the queue of an evacuated host before `return --power-on` starts it (`vms/decide/dead-queues.ts`). */
 
 import { deleteQueuesText } from '#checks/messages/queues.ts';
+import { maxPublishedHosts } from '#checks/report/findings/published-findings.ts';
 import { publishedUnseenHosts } from '#checks/report/findings/vms/queue-findings.ts';
 import { type HostmonitorError, InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
@@ -74,9 +75,10 @@ function doubtAboutLogin(
 ) {
 	if (!listed.ok) return { cause: `the queues cannot be listed (${listed.error})` };
 	if (services?.ok === false) return 'unknown' as const;
-	const unseenBefore = publishedUnseenHosts(world.stored, Object.keys(world.stored.views)).filter(
-		(host) => host === hostIdOf(name),
-	);
+	const published = publishedUnseenHosts(world.stored, Object.keys(world.stored.views));
+	// A finding that is full may have left this host out.
+	const isFull = published.length >= maxPublishedHosts;
+	const unseenBefore = published.filter((host) => isFull || host === hostIdOf(name));
 	const unseen = storedHostsWithUnseenQueues(listed.names, unseenBefore, { ...world, services });
 	const cause = `hostmonitor's login does not see the queues of ${nameListText(unseen)}`;
 	return unseen.length > 0 ? { cause } : null;

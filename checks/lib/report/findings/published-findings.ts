@@ -48,6 +48,8 @@ const hostsOf = (found: Finding): string[] =>
 export const hostsThatMayHide = ({ code, hosts }: PublishedFinding): readonly string[] =>
 	code === 'queues-unseen' ? [] : hosts;
 
+export const maxPublishedHosts = 20;
+
 /** Returns one finding for each code, so that the value does not grow with the cloud. */
 export function findingsToPublish(
 	findings: readonly Finding[],
@@ -63,7 +65,7 @@ export function findingsToPublish(
 		const { level, fix, summary, outlook, next, more, details } = worst;
 		const evidence = sentences(shorten(worst.evidence, 300), alsoFoundText(others));
 		const parts = { summary, evidence, outlook, next, more, details };
-		const hosts = [worst, ...others].flatMap(hostsOf).slice(0, 20);
+		const hosts = [worst, ...others].flatMap(hostsOf).slice(0, maxPublishedHosts);
 		return { code, hosts, is_critical: level === levels.critical, fix, parts };
 	});
 }
