@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { readIpmiIdentity } from '#checks/fencing/ipmi.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { causeInAgentOutput, fenceCauses } from '#core/io/fence/failure-causes.ts';
 import { openFence } from '#core/io/fence/fence-agents.ts';
@@ -257,4 +258,32 @@ test("a BMC with another host's identity is neither read nor switched (I10)", as
 	const error = 'its entry in fencing.yaml names the BMC of n2';
 	assert.deepEqual(await fence.readPower('n1'), { kind: 'error', error });
 	assert.deepEqual(await fence.powerOff('n1'), { ok: false, error });
+});
+
+const printsNul = `printf '${secret}\\0'`;
+
+for (const [agent, script] of [
+	['fence_ipmilan', 'password_script'],
+	['fence_apc_snmp', 'snmp_priv_passwd_script'],
+] as const) {
+	test(`a ${script} that prints a NUL byte fails the reading, and is not quoted (I7)`, async () => {
+		symlinkSync(wrapper, inDirectory(agent));
+		const options = { ip: '127.0.0.1', plug: 1, ipmitool_path: '/bin/false', [script]: printsNul };
+		const file = inDirectory('nul.yaml');
+		const hosts = { n1: { agent: inDirectory(agent), options } };
+		writeFileSync(file, JSON.stringify({ hosts }), { mode: 0o600 });
+		const fence = openFence(file, { timeoutMs: agentTimeoutMs, signal: neverAborted });
+		assert.deepEqual(await fence.readPower('n1'), {
+			kind: 'error',
+			error: `${agent} ${script} printed a NUL byte. Make it print only the password`,
+		});
+	});
+}
+
+test("a password_script that prints a NUL byte leaves a BMC's identity unread (I7)", async () => {
+	// With `target`, only the program is asked, and no packet is sent.
+	const options = { ip: '127.0.0.1', target: '1', ipmitool_path: '/bin/false' };
+	const agent = { agent: 'fence_ipmilan', options: { ...options, password_script: printsNul } };
+	const limits = { timeoutMs: agentTimeoutMs, signal: neverAborted };
+	assert.equal(await readIpmiIdentity(agent, limits, () => true), null);
 });

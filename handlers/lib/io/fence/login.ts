@@ -41,6 +41,12 @@ export async function runSecretScripts(
 		const result = await runInGroup({ file: '/bin/sh', stdin: script }, limits, startedAt);
 		if (result.kind === 'failed')
 			return { kind: 'failed', error: `${name}_script ${result.error}` };
+		// No environment variable can hold that byte, and Node's refusal would quote the secret (I7).
+		if (result.stdout.includes('\0'))
+			return {
+				kind: 'failed',
+				error: `${name}_script printed a NUL byte. Make it print only the password`,
+			};
 		const others = optionsWithout(agent, options, scripts);
 		agent = { ...agent, options: { ...others, [name]: result.stdout.trimEnd() } };
 	}
