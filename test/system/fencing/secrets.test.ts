@@ -30,6 +30,12 @@ function openRecordedFence(t: TestContext, agent: string, optionsIn: (dir: strin
 		writeScript(tool, `echo ${tool} "$@" >>${record}; exec ${join(fencingToolsDir, tool)} "$@"`);
 	writeScript('without-environment', `exec env -i sh -c "${join(dir, 'ipmitool')} $*"`);
 	writeScript('without-stdin', `exec ${join(dir, 'ipmitool')} "$@" </dev/null`);
+	// A build with file security refuses /dev/stdin unread, as every build refuses a missing file.
+	writeScript(
+		'with-file-security',
+		`for a; do shift; [ "$a" != /dev/stdin ] || a=/missing; set -- "$@" "$a"; done
+exec ${join(dir, 'ipmitool')} "$@"`,
+	);
 	writeFileSync(join(dir, 'password'), `${password}\n`);
 	writeFileSync(join(dir, 'privacy'), `${privacyPassword}\n`);
 	const n1 = { agent: join(dir, agent), options: { power_wait: 0, ...optionsIn(dir) } };
@@ -59,6 +65,12 @@ describe('fence_ipmilan', () => {
 			'password-script': `cat ${dir}/password`,
 		}),
 		use_sudo: () => ({ password, use_sudo: true, sudo_path: "env -i 'A=b c'" }),
+		'use_sudo, and an ipmitool that refuses /dev/stdin, as those of RPMs do': (dir) => ({
+			password,
+			use_sudo: true,
+			sudo_path: 'env -i',
+			ipmitool_path: join(dir, 'with-file-security'),
+		}),
 		'a wrapper that drops the environment and empty words, as ssh does': (dir) => ({
 			password,
 			ipmitool_path: join(dir, 'without-environment'),
