@@ -310,7 +310,7 @@ function readReadiness(world: World, { fence, nova, readOwnDisks }: Context): Re
 	const byName = nova && holdsForDisks && readOwnDisks?.();
 	const error = nova ? reasons.noForecast : reasons.noKeystone;
 	return {
-		hostsWithoutBmc: new Set(hosts.filter((host) => fence.lacksEntry(host))),
+		hostsWithoutBmc: new Set(fence.hostsWithoutEntry(hosts)),
 		ownDisks: byName ? { ok: true, byName } : { ok: false, error },
 	};
 }

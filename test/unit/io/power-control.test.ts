@@ -145,3 +145,12 @@ test('one process logs in to a device once at a time, and to several devices at 
 	await Promise.all(['a1', 'a2', 'a3', 'b1'].map((host) => fence.readPower(host)));
 	assert.deepEqual([...seen].sort(), ['a', 'a,b']);
 });
+
+test('a broken fencing file is read once for all hosts, and again for the next question', (t) => {
+	const outletsOf = t.mock.fn((_host: string) => 'fencing.yaml:3: is not valid YAML');
+	const fence = powerControl(outletsOf, { clock: { uptime: () => 0 }, timeoutMs: 1000 });
+	assert.deepEqual(fence.hostsWithoutEntry(['n1', 'n2', 'n3']), []);
+	assert.equal(outletsOf.mock.callCount(), 1);
+	outletsOf.mock.mockImplementation(() => 'no fence agent is configured for this host');
+	assert.deepEqual(fence.hostsWithoutEntry(['n1', 'n2']), ['n1', 'n2']);
+});

@@ -44,8 +44,8 @@ export interface Fence {
 	powerOn(host: string): Promise<PowerOffResult>;
 	/** Returns the ids of the host's BMC and PDUs, each once. */
 	devicesOf(host: string): Promise<readonly string[]>;
-	/** Whether the fencing file can be read, and has no entry for the host. */
-	lacksEntry(host: string): boolean;
+	/** Returns those of the hosts for which the fencing file has no entry, or none if it cannot be read. */
+	hostsWithoutEntry(hosts: readonly string[]): readonly string[];
 }
 
 /** A BMC, or one outlet of a PDU or chassis. */
@@ -284,7 +284,16 @@ export function powerControl(
 			cutByFallback.add(host);
 			return second;
 		},
-		lacksEntry: (host) => configuredOutletsOf(host) === reasons.noBmcEntry,
+		hostsWithoutEntry: (hosts) => {
+			const withoutEntry: string[] = [];
+			for (const host of hosts) {
+				const outlets = configuredOutletsOf(host);
+				if (outlets === reasons.noBmcEntry) withoutEntry.push(host);
+				// Any other error is about the whole file, which each further host would read again.
+				else if (typeof outlets === 'string') return [];
+			}
+			return withoutEntry;
+		},
 		devicesOf: async (host) => {
 			const outlets = outletsOf(host);
 			const all = typeof outlets === 'string' ? [] : [...outlets.primary, ...outlets.fallback];
