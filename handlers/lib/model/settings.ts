@@ -76,7 +76,7 @@ export interface Settings
 	readonly requiredHaKey?: string;
 	/** `masakari.wait`. No power-off or notification depends on it, and it is not part of the digest. */
 	readonly masakariWaitMs?: number;
-	/** `masakari.retrying_engines`. Only commands use it, and it is not part of the digest. */
+	/** `masakari.retrying_engines`. Only `restart-vms` and `evacuate_vms` depend on it, and it is not part of the digest. */
 	readonly retryingEngines?: number;
 	/** The configuration has the section `rabbitmq`. It is not part of the digest. */
 	readonly deletesQueues?: true;

@@ -24,7 +24,7 @@ export const vmsByHost: Readonly<Record<string, readonly string[]>> = {
 
 const settings = {
 	vm_disks: 'shared',
-	masakari: { cloud: 'monitor', wait: '0s' },
+	masakari: { cloud: 'monitor', wait: '0s', retrying_engines: 1 },
 	// Four times this must exceed the seconds between the detections of the rack's hosts.
 	confirm: '3s',
 	// The stories follow each other so fast that the defaults would take them for one failed switch.

@@ -216,7 +216,11 @@ export async function openTestbed({
 				events: { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', alertsFile] },
 			}),
 		};
-		const allSettings = { ...baseSettings, masakari: { cloud: 'monitor' }, ...settings };
+		const allSettings = {
+			...baseSettings,
+			masakari: { cloud: 'monitor', retrying_engines: 1 },
+			...settings,
+		};
 		await cloud.install(controller, { node, settings: allSettings });
 	}
 	return testbed;

@@ -163,6 +163,26 @@ test('a host that Masakari is not notified of, or still works on, is left alone'
 	assert.deepEqual(cloud.nova.evacuations, []);
 });
 
+for (const [count, obstacle] of [
+	[1, null],
+	[3, /several of its engines retry/],
+	[undefined, /several of its engines may retry, because masakari.retrying_engines is not set/],
+] as const) {
+	test(`with ${count ?? 'an unknown number of'} retrying engines, Masakari's work on another host ${obstacle ? 'delays an' : 'delays no'} evacuation`, async () => {
+		const otherSettings = { masakari: { cloud: 'monitor', retrying_engines: count } };
+		const { cloud, run, until, copies } = await afterEngineRestart({ otherSettings });
+		cloud.engine.waitSeconds = 150;
+		cloud.machine('n02').fail('hung', 20);
+		await until(() => cloud.masakari.rows[1]?.status === 'running');
+		const { text } = await run(restartVms, 'n01');
+		assert.deepEqual(copies(), obstacle ? [0, 0] : [1, 1], text);
+		if (obstacle) assert.match(text, obstacle);
+		await until(() => cloud.masakari.rows[1]?.status !== 'running');
+		await run(restartVms, 'n01');
+		assert.deepEqual(copies(), [1, 1]);
+	});
+}
+
 test('a host that is back and forced down is to be powered off, or returned once Masakari allows that', async () => {
 	const { cloud, run, wait, copies } = await afterEngineRestart();
 	cloud.machine('n01').enter('running');

@@ -97,7 +97,7 @@ export async function createControllers(
 		Object.fromEntries(networks.map((network, index) => [network, entryOf(network, index)]));
 	const labSettings = {
 		networks: byNetwork((network) => ({ http_addr: `unix:///run/consul/${network}.sock` })),
-		masakari: { cloud: 'monitor' },
+		masakari: { cloud: 'monitor', retrying_engines: 1 },
 		...waivers,
 		events: { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', eventsFile] },
 		agents: {

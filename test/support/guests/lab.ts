@@ -50,7 +50,7 @@ export type Monitoring =
 export const restartSettings = {
 	start_vms: 'auto',
 	grace_period: '3m',
-	masakari: { cloud: 'monitor', wait: '30s' },
+	masakari: { cloud: 'monitor', wait: '30s', retrying_engines: 1 },
 };
 
 const evacuationSettings = { start_vms: 'auto', evacuate_vms: 'auto', vm_disks: 'shared' };

@@ -93,7 +93,10 @@ function hostOperations(
 	return {
 		installHostmonitor: async (settings: Readonly<Record<string, unknown>> = {}) => {
 			// `cache_dir` is relative to each controller's configuration, so each has its own token.
-			const baseSettings = { masakari: { cloud: 'monitor' }, cache_dir: 'cache' };
+			const baseSettings = {
+				masakari: { cloud: 'monitor', retrying_engines: 1 },
+				cache_dir: 'cache',
+			};
 			const plugins = { settings: { ...baseSettings, ...settings } };
 			await Promise.all(cloud.controllers.map((controller) => cloud.install(controller, plugins)));
 		},

@@ -50,7 +50,7 @@ export const settingsOf = ({
 	evacuatesVms,
 	evacuatesOnlyMarked,
 }: LabSetup) => ({
-	masakari: { cloud: 'monitor', wait: `${masakariWaitSeconds}s` },
+	masakari: { cloud: 'monitor', wait: `${masakariWaitSeconds}s`, retrying_engines: 1 },
 	grace_period: '70s',
 	storm: { at_once: 100, per_hour: 100 },
 	[evacuatesVms ? 'evacuate_vms' : 'start_vms']: 'auto',

@@ -31,7 +31,7 @@ export type MasakariWork =
 	| { readonly kind: 'undated'; readonly uuid: string }
 	/** The notification has ended, but an engine has locked a VM, or may still be in its first wait. */
 	| { readonly kind: 'unstopped'; readonly until: EpochMs }
-	/** Several engines retry, and one works on this notification. Ours may be next on its outdated list. */
+	/** Several engines may retry, and one works on this notification. Ours may be next on its outdated list. */
 	| { readonly kind: 'may-repeat'; readonly uuid: string }
 	/** Masakari does not answer, or Nova's clock is too far behind to date its moves. */
 	| { readonly kind: 'unconfirmed' };
@@ -44,7 +44,7 @@ export interface MasakariEvidence {
 	readonly others?: readonly NotificationRow[];
 	/** When Masakari set the newest of its locks that a VM of the host still has. */
 	readonly lockedAt?: EpochMs;
-	/** If several engines retry: another host's notification on which one of them is working. */
+	/** If several engines may retry: another host's notification on which one of them is working. */
 	readonly busyWith?: string;
 	readonly isUnreadable?: boolean;
 	readonly isNovasClockBehind?: boolean;

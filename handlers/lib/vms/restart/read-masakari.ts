@@ -64,13 +64,14 @@ export async function readMasakariState(
 	const rows = (unfinished.ok ? unfinished.rows : []).filter((row) => row.uuid !== uuid);
 	const source = ours.ok ? ours.source : undefined;
 	const isUnreadable = !(ours.ok || ours.gone) || !unfinished.ok;
-	const hasSeveralEngines = (world.settings.retryingEngines ?? 1) > 1;
+	// By default every engine retries, so an unknown number counts as several.
+	const mayHaveSeveralEngines = (world.settings.retryingEngines ?? Infinity) > 1;
 	const busy = rows.find((row) => isInWork(row, world));
 	return masakariStateOf(of, world, {
 		...(ours.ok && { status: ours.status }),
 		...(lockedAt !== undefined && { lockedAt }),
 		others: rows.filter((row) => row.source_host_uuid === source && row.event === 'STOPPED'),
-		...(hasSeveralEngines && busy && { busyWith: busy.uuid }),
+		...(mayHaveSeveralEngines && busy && { busyWith: busy.uuid }),
 		isUnreadable,
 		isNovasClockBehind: isNovasClockBehind(world),
 	});

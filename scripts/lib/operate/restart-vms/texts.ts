@@ -58,8 +58,12 @@ function masakariText({ of, work, world }: HostPlan): string {
 	if (work?.kind === 'waiting')
 		return 'no engine has taken the recovery up yet. Only one whose process_unfinished_notifications_interval is not -1 retries. If nothing moves within about 2 min, check masakari-engine there, and run this command again.';
 	const ifLost = `If it stays running although no VM moves, a restarted engine has lost it. ${expiryAdvice}`;
+	const severalRetry =
+		world.settings.retryingEngines === undefined
+			? 'several of its engines may retry, because masakari.retrying_engines is not set. One'
+			: 'several of its engines retry (masakari.retrying_engines), so one';
 	if (work?.kind === 'may-repeat')
-		return `several of its engines retry (masakari.retrying_engines), so one of them can repeat this recovery once it has ended the notification ${work.uuid}. Try again in 5 min. ${ifLost}`;
+		return `${severalRetry} of them can repeat this recovery once it has ended the notification ${work.uuid}. Try again in 5 min. ${ifLost}`;
 	if (work?.kind === 'undated')
 		return `its notification ${work.uuid} is running. Try again in 5 min. ${ifLost}`;
 	if (work === undefined || work.kind === 'unconfirmed')
