@@ -39,7 +39,7 @@ test('return names the notification that a restarted engine has lost', async () 
 	await wait(120);
 	assert.match(
 		(await run(returnHost, 'n01')).text,
-		/^n01 is not returned .* row-0 for n01, .*notifications_expired_interval.* restore/,
+		/^n01 is not returned .* row-0 for n01, .*only one engine retries.*notifications_expired_interval in that engine's .* restore/,
 	);
 });
 

@@ -119,6 +119,9 @@ export function isLostNotification(uuid: string, { stored, settings, now }: Worl
 	);
 }
 
-/** Masakari's API cannot end a notification, so only its expiry can. */
+/**
+ * Masakari's API cannot end a notification, so only its expiry can. With the short interval, any other
+ * engine could expire a notification that is about to be retried, which then looks given up.
+ */
 export const expiryAdvice =
-	'To end it sooner, lower notifications_expired_interval in masakari.conf below its age, and restart masakari-engine while it evacuates nothing. The engine looks for expired notifications after check_expired_notifications_interval, 10 min by default. Then restore the old value and restart the engine again, or later evacuations expire while they run.';
+	"To end it sooner, first make sure that only one engine retries, or a VM can be evacuated twice. Then lower notifications_expired_interval in that engine's masakari.conf below the notification's age, and restart that engine while it evacuates nothing. The engine looks for expired notifications after check_expired_notifications_interval, 10 min by default. Afterwards restore the old value and restart the engine again, or later evacuations expire while they run.";
