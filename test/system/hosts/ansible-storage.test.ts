@@ -97,13 +97,21 @@ test('the configuration for Ceph is refused without a key', slow, async () => {
 	);
 });
 
-test('an unreachable host of cinder-volume is a warning, and keeps its address', slow, async () => {
+test('a block is refused beside an unreachable host of cinder-volume, unless the operator lists it', async () => {
+	const withS2 = { ...recommended, _hostmonitor_volume_hosts: ['s1', 's2'] };
+	assert.match(await summarize(2, cephCloud, withS2), /fatal: .*backends are unknown on s2/);
+	const hostmonitor_block = { key: 's3cret', other_addresses: ['10.2.0.50', '10.2.0.51'] };
+	await summarize(0, cephCloud, { ...withS2, hostmonitor_block });
+});
+
+test('in the mode observe, that host is a warning, and keeps its address', slow, async () => {
 	const files = {
 		...cephCloud,
 		'fencing.yaml': '  # found for Ceph: {"other_addresses": ["10.2.0.51"]}',
 	};
 	const output = await summarize(0, files, {
 		...recommended,
+		hostmonitor_mode: 'observe',
 		_hostmonitor_volume_hosts: ['s1', 's2'],
 	});
 	assert.match(output, /cinder-volume: 10.2.0.50, 10.2.0.51 .*unknown on s2/s);
@@ -114,7 +122,7 @@ test('no configuration is named while a cinder.conf is missed', slow, async () =
 	const kolla = { ...recommended, _hostmonitor_is_kolla: true };
 	assert.match(await summarize(0, files, kolla), /fits this storage/);
 	assert.match(
-		await summarize(0, files, { ...kolla, enable_cinder: 'yes' }),
+		await summarize(2, files, { ...kolla, enable_cinder: 'yes' }),
 		/No configuration is known .*Cinder's backends is unknown on s1/s,
 	);
 });

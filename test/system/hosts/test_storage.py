@@ -450,6 +450,9 @@ def points_of(*engines: str, nova: str = "", **facts: Any) -> str:
         "fencing": {"is_answered": True, "without_entry": [], "without_address": [], "lacks_ceph_key": False},
         "vm_disks": {"value": "ask", "is_answered": True},
         "disks": {},
+        "stores": [],
+        "left_out": [],
+        "block": {"is_enabled": False, "has_own_addresses": False},
         "resuming_hosts": [],
         "engines": [],
         "rabbitmq_obstacles": [],
@@ -485,6 +488,23 @@ class OpenPoints(unittest.TestCase):
         ]:
             with self.subTest(title):
                 self.assertRegex(points, expected)
+
+    def test_a_block_is_open_beside_backends_that_are_unknown(self) -> None:
+        nova, block = in_ceph("mon_host = 10.2.0.1"), {"is_enabled": True, "has_own_addresses": False}
+        unreachable = read_cloud(nova, s1=None)
+        rows: list[tuple[str, Any, dict[str, Any], str]] = [
+            ("a host is unreachable", unreachable, {}, "^hostmonitor_block: .* unknown on s1: .*other_addresses"),
+            ("a file is not understood", read_cloud(nova, s1={CINDER_CONF: "[DEFAULT]\nx"}), {}, "s1: .*conf:2"),
+            ("a driver is not", read(IN_CEPH, "volume_driver = $x"), {}, "unknown on n1"),
+            ("all backends are in Ceph", read(IN_CEPH, RBD), {}, "^$"),
+            ("there is no Cinder", read_cloud(nova), {}, "^$"),
+            ("there is no block", unreachable, {"block": {**block, "is_enabled": False}}, "^$"),
+            ("the operator has verified them", unreachable, {"block": {**block, "has_own_addresses": True}}, "^$"),
+            ("the run leaves the host out", unreachable, {"left_out": ["s1"]}, "^$"),
+        ]
+        for title, found, facts, expected in rows:
+            with self.subTest(title):
+                self.assertRegex(points_of(stores=found["stores"], **{"block": block, **facts}), expected)
 
     def test_only_the_name_of_one_store_lets_shared_pass_beside_several(self) -> None:
         nas, other, local = mounted("nfs4 nas:/vms rw"), mounted("nfs4 nas:/more rw"), mounted("xfs /dev/sdb rw")

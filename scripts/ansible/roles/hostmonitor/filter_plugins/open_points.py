@@ -170,6 +170,26 @@ def unread_points(facts: Facts) -> Points:
             )
 
 
+def unseen_backend_points(facts: Facts) -> Points:
+    """Ceph's blocklist stops no write to an array. An operator who has compared the backends sets `other_addresses`."""
+    block = facts["block"]
+    if not block["is_enabled"] or block["has_own_addresses"]:
+        return
+    hosts_by_reason: dict[str, set[str]] = {}
+    for store in facts["stores"]:
+        hosts = set(store["hosts"]) - set(facts["left_out"])
+        if hosts and (store["service"], store["kind"]) == ("cinder-volume", "unknown"):
+            hosts_by_reason.setdefault(store.get("unread", "a backend names no driver"), set()).update(hosts)
+    for reason, hosts in hosts_by_reason.items():
+        yield (
+            f"hostmonitor_block: Cinder's backends are unknown on {listed(hosts)}: {reason}. If one is not in Ceph, "
+            "a blocked host can still write to it, so its evacuation can corrupt those disks. Check ssh, sudo and the "
+            "files there. Only if you have verified that all backends are in this Ceph cluster, list the addresses of "
+            "all hosts of cinder-volume as other_addresses in this variable. "
+            "See docs/install-ansible.md#crash-dumps-and-cephs-blocklist."
+        )
+
+
 def queue_points(facts: Facts) -> Points:
     if obstacles := facts["rabbitmq_obstacles"]:
         yield (
@@ -198,6 +218,7 @@ def open_points(facts: Facts) -> list[str]:
         wait_points,
         resume_points,
         unread_points,
+        unseen_backend_points,
         queue_points,
         alert_points,
     ]

@@ -49,6 +49,11 @@
           or (_hostmonitor_installed_mode.rc == 0 and _hostmonitor_has_keystone | bool) }}
         own_stores: "{{ hostmonitor_config.nova.disk_stores | default([], true) }}"
       disks: "{{ _hostmonitor_nova_facts.disks }}"
+      stores: "{{ _hostmonitor_storage.stores }}"
+      left_out: "{{ _hostmonitor_left_out }}"
+      block:
+        is_enabled: "{{ _hostmonitor_keeps_block | bool }}"
+        has_own_addresses: "{{ 'other_addresses' in _hostmonitor_own_block }}"
       resuming_hosts: "{{ _hostmonitor_nova_facts.notes.resumes_guests }}"
       settings: "{{ _hostmonitor_openstack }}"
       engines: "{{ _hostmonitor_named_engines }}"

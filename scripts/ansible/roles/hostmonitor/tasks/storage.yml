@@ -1,7 +1,7 @@
 # Finds out where the VMs have their disks, and how the hosts reach them. It sets `_hostmonitor_storage`,
 # `_hostmonitor_found_access` for the section `block` of fencing.yaml, and `_hostmonitor_objections`.
 
-# Nothing is installed on these hosts, so one that cannot be read only causes a warning.
+# Nothing is installed on these hosts, so one that cannot be read fails no task. open-points.yml judges that.
 - name: Read Cinder's backends on its hosts outside the play
   ansible.builtin.command:
     argv:
