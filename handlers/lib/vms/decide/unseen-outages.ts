@@ -155,11 +155,15 @@ export function hasStartedUnseen(
 ): boolean {
 	// With KV, the alert about an earlier start is lost too.
 	const since = sweep.stopped_after - (recentLossOfKv(world) ? timersMs.followAfterReturn : 0);
+	if (startedAt < since) return false;
+	const list = vmListOf(host, world.stored);
+	// A list that was made after the loss knows of no evacuation, and is not read if no VM on it must run.
+	if (list) return list.heard_at === undefined && !list.has_unread_queue;
 	const { verdict, incident } = evaluateHost(host, world);
-	return startedAt >= since && !vmListOf(host, world.stored) && verdict === 'none' && !incident;
+	return verdict === 'none' && !incident;
 }
 
-/** Returns the list of such a host. No VM on it is down: it serves to look for replayed requests. */
+/** Returns the list of such a host, if it has none. No VM on it is down: it serves to look for replayed requests. */
 export const listOfUnseenStart = (
 	{ name, startedAt }: { readonly name: string; readonly startedAt: EpochMs },
 	onHost: readonly Vm[],
@@ -171,7 +175,6 @@ export const listOfUnseenStart = (
 	back_at: now,
 	unconfirmed_since: now,
 	is_doubtful: true,
-	has_unread_queue: true,
 	vms: onHost
 		.filter(wasRunning)
 		.map((vm) => ({ ...namedVmOf(vm), state: 'running', status: vm.status })),

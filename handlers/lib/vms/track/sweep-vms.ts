@@ -72,7 +72,7 @@ const progressAfter = (failure: NovaFailure): SweepProgress => ({
 });
 
 /**
- * Gives a list to each evacuated host that has started unobserved, and so may have replayed a request.
+ * Marks the list of each evacuated host that has started unobserved, and so may have replayed a request.
  * Returns why it has not finished, or null if it has.
  */
 async function listStartedHosts(sweep: VmSweep, world: World, context: SweepContext) {
@@ -88,8 +88,11 @@ async function listStartedHosts(sweep: VmSweep, world: World, context: SweepCont
 			return { kind: 'unanswered' } as const;
 		const onHost = await context.nova.readVms(start.name);
 		if (!onHost.ok) return progressAfter(onHost);
-		const list = listOfUnseenStart(start, onHost.value, world);
-		await putAnnotation(context, world.stored, 'must-run', host, list);
+		const list = vmListOf(host, world.stored) ?? listOfUnseenStart(start, onHost.value, world);
+		await putAnnotation(context, world.stored, 'must-run', host, {
+			...list,
+			has_unread_queue: true,
+		});
 	}
 	return null;
 }
