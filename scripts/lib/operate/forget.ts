@@ -11,11 +11,12 @@ import {
 } from '#core/decide/network/snapshot.ts';
 import { incidentKey, updateAnnotation } from '#core/kv/store.ts';
 import { reasons } from '#core/messages/reasons.ts';
-import { fixes, networksText, shellQuote } from '#core/messages/text.ts';
+import { countText, fixes, networksText, shellQuote } from '#core/messages/text.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
 import type { Override } from '#core/model/kv.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { escapeForKey } from '#core/model/names.ts';
+import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { hostsInKv, isSameJson, type Stored, type World } from '#core/model/world.ts';
 import { observe } from '#core/observe/observe.ts';
 import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv/stored.ts';
@@ -186,6 +187,16 @@ async function requireNoBlock(
 	);
 }
 
+/** These VMs are not retired with their old host, but their alert would end with its list. */
+function requireNoMovedVmDown(host: string, stored: Stored): void {
+	const count = downVmsOn(host, stored).filter(({ on }) => on !== undefined).length;
+	if (count === 0) return;
+	const [vms, named] = [countText(count, 'evacuated VM'), { name: host }];
+	throw new InputError(
+		`${host} cannot be forgotten, because that would end the alert about ${vms} that Nova does not show running. To bring VMs back, run: ${fixes.restartVms(named)}. Only if they may stay down, run: ${fixes.acknowledge(named)}`,
+	);
+}
+
 const forgetOptions = {
 	address: {
 		help: [
@@ -220,6 +231,7 @@ async function runForget(
 	}
 	const refusal = reasonNotToForget(host, world);
 	if (refusal !== null) throw new InputError(refusal);
+	requireNoMovedVmDown(host, stored);
 	await requireNoBlock(host, stored, forgotten, operator);
 	// A dry run first, so that a value that does not parse cannot leave the host half forgotten.
 	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
@@ -257,7 +269,8 @@ export const forget = defineCommand({
 		],
 		[
 			'The host must have left Consul, or no longer be listed there. The command refuses a',
-			"host that Consul still lists as up or down, or that is on Ceph's blocklist.",
+			"host that Consul still lists as up or down, that is on Ceph's blocklist, or whose",
+			'evacuated VMs are down and not acknowledged.',
 		],
 	],
 	run: runForget,
