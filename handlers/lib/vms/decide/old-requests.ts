@@ -77,8 +77,23 @@ export function unreadQueueAfter(
 	return { has_unread_queue: true, departed: Object.fromEntries([...earlier, ...moves]) };
 }
 
-const requestsBefore = ({ createdAt = -Infinity }: Evacuation, log: ActionLog): VmAction[] =>
-	log.filter(({ user, at = Infinity }) => user !== null && at <= createdAt);
+/**
+ * Returns the requests that may have gone to the old host. A rebuild clears the VM's task before it stores the
+ * new host, so a request can go there until the evacuation has ended. But so late a request may as well have gone
+ * to the new host, so it counts only if it has changed since the old host's start, which has completed the record.
+ */
+function requestsBefore(record: Evacuation, log: ActionLog): VmAction[] {
+	const { status, createdAt = -Infinity, updatedAt: startedAt = Infinity } = record;
+	const { changedAt: endedAt = createdAt } =
+		log.find(
+			({ name, at = 0 }) => name === 'evacuate' && Math.abs(at - createdAt) <= timersMs.clockSkew,
+		) ?? {};
+	const isLate = ({ at = Infinity, changedAt = 0 }: VmAction) =>
+		status === 'completed' && at <= endedAt && changedAt >= startedAt;
+	return log.filter(
+		(one) => one.user !== null && ((one.at ?? Infinity) <= createdAt || isLate(one)),
+	);
+}
 
 /**
  * A change that is dated before its own request may be recent, because the compute host's clock dates it, and

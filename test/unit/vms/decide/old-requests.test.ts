@@ -23,6 +23,18 @@ for (const [what, sent, changed, expected] of rows)
 		assert.equal(replayedActionOf(move, log, list), expected);
 	});
 
+test('a stop that was sent as the evacuation ended is a replay only if it has changed since the boot', () => {
+	const [endedAt, startedAt] = [now + minutes(4), now + minutes(20)];
+	const evacuation = { name: 'evacuate', user: 'masakari', at: move.createdAt, changedAt: endedAt };
+	const verdictOf = (changedAt: number) =>
+		replayedActionOf(
+			{ ...move, updatedAt: startedAt },
+			[{ name: 'stop', user: 'owner', at: endedAt - 300, changedAt }, evacuation],
+			list,
+		);
+	assert.deepEqual([verdictOf(endedAt + 5000), verdictOf(startedAt + 5000)], [undefined, 'stop']);
+});
+
 test('a VM that has vanished is remembered until its log has been read, however late that is', () => {
 	const departed = { 'vm-1': { to: 'n2', at: move.createdAt } };
 	const last = { ...list, departed, heard_at: now + minutes(20) };
