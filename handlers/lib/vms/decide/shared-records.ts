@@ -15,17 +15,21 @@ import { isRefusal } from './refusals.ts';
 export function sharedRecordOf(
 	open: Evacuation,
 	evacuations: readonly Evacuation[],
-	vm: Vm | null | undefined,
+	vm: Vm,
 ): Evacuation | undefined {
-	if (open.status !== 'accepted' || open.to !== null || vm?.status !== 'ERROR') return undefined;
+	if (open.status !== 'accepted' || open.to !== null || vm.status !== 'ERROR') return undefined;
 	return evacuations.find((one) => one.vm === open.vm && one.id < open.id && one.status === 'done');
 }
 
-/** Returns the open record as that of the failed rebuild, if the shared record's events show one that no record names. */
+/**
+ * Returns the open record as that of the failed rebuild, if the shared record's events show one that no record
+ * names. The VM's own host does not count, because it can have only one guest of the VM.
+ */
 export function withHiddenFailure(
 	open: Evacuation,
 	events: readonly ActionEvent[],
 	evacuations: readonly Evacuation[],
+	vm: Vm,
 ): Evacuation {
 	const named = evacuations.flatMap((one) => (one.vm === open.vm && hasFailed(one) ? one.to : []));
 	const to = events.find(
@@ -33,7 +37,7 @@ export function withHiddenFailure(
 			event.name === 'compute_rebuild_instance' &&
 			event.error !== null &&
 			!isRefusal(event) &&
-			!named.includes(event.host),
+			![vm.host, ...named].includes(event.host),
 	)?.host;
 	return to ? { ...open, to, status: 'failed' } : open;
 }

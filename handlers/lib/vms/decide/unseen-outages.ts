@@ -17,6 +17,7 @@ import { isStoppedOrBroken, vmConditionOf, wasRunning } from '../../model/vm-con
 import {
 	afterGapMs,
 	awaitsListing,
+	earliestNovaDateMs,
 	isDown,
 	isUnsettled,
 	mustRun,
@@ -158,7 +159,10 @@ export function hasStartedUnseen(
 	if (startedAt < since) return false;
 	const list = vmListOf(host, world.stored);
 	// A list that was made after the loss knows of no evacuation, and is not read if no VM on it must run.
-	if (list) return list.heard_at === undefined && !list.has_unread_queue;
+	if (list)
+		return (
+			startedAt >= earliestNovaDateMs(list) && list.heard_at === undefined && !list.has_unread_queue
+		);
 	const { verdict, incident } = evaluateHost(host, world);
 	return verdict === 'none' && !incident;
 }

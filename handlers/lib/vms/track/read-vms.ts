@@ -118,9 +118,10 @@ const readHiddenFailures = (
 	{ nova, clock, requestStartDeadline }: ReadContext,
 ): Promise<Evacuation[]> =>
 	mapWithLimit(evacuations, maxParallelRequests, async (record) => {
-		const shared = sharedRecordOf(record, evacuations, elsewhere.get(record.vm));
+		const vm = elsewhere.get(record.vm);
+		const shared = vm && sharedRecordOf(record, evacuations, vm);
 		if (!shared || clock.uptime() > requestStartDeadline) return record;
-		return withHiddenFailure(record, (await readEventsOf(shared, nova)) ?? [], evacuations);
+		return withHiddenFailure(record, (await readEventsOf(shared, nova)) ?? [], evacuations, vm);
 	});
 
 /** A VM that is being deleted need not run again, so a list that lacks it does no harm. */
