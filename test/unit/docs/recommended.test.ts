@@ -47,6 +47,7 @@ test("the README's table has the published figures of the year", () => {
 		rows.map(([, cells = '']) => cells.split(' | ').slice(1).map(Number)),
 		[
 			...storages.map((storage) => `recommended-${storage}`),
+			'default-with-bmcs',
 			'no-fencing',
 			'upstream-60x1',
 			'upstream-tuned',
