@@ -9,10 +9,10 @@
 import { createHash } from 'node:crypto';
 import { messageOf } from '#core/base/errors.ts';
 import * as shape from '#core/base/shape.ts';
+import { waitAtMost } from '#core/base/wait.ts';
 import { storedAsIs } from '#core/codecs/codec.ts';
 import type { Context } from '#core/context.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import { waitAtMost } from '#core/io/clock.ts';
 import { orNullOnError } from '#core/io/failures.ts';
 import {
 	changeStatusKeys,

@@ -85,12 +85,3 @@ export function allowManyListeners(signal: AbortSignal): AbortSignal {
 	setMaxListeners(0, signal);
 	return signal;
 }
-
-/** Returns the result of `work`, or null if that takes longer than `ms`. The work itself goes on. */
-export function waitAtMost<T>(ms: number, work: Promise<T>, clock: Clock): Promise<T | null> {
-	let stop = () => {};
-	const timeout = new Promise<null>((resolve) => {
-		stop = clock.every(ms, () => resolve(null));
-	});
-	return Promise.race([work, timeout]).finally(stop);
-}

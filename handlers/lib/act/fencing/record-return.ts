@@ -7,6 +7,7 @@
  * answer is still on the way.
  */
 
+import { waitAtMost } from '../../base/wait.ts';
 import type { Context } from '../../context.ts';
 import {
 	earlyReturnOf,
@@ -17,7 +18,6 @@ import {
 } from '../../decide/fencing/early-return.ts';
 import { isAnyVmMoving, statusWith } from '../../decide/incident/evacuations.ts';
 import type { StepOf } from '../../decide/steps.ts';
-import { waitAtMost } from '../../io/clock.ts';
 import { putAnnotation, readStored } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';

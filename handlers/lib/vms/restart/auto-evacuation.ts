@@ -8,9 +8,9 @@
 
 import { HostmonitorError, MasakariError } from '../../base/errors.ts';
 import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
+import { waitAtMost } from '../../base/wait.ts';
 import { type Context, withLongNovaTimeout } from '../../context.ts';
 import { evaluateHost } from '../../decide/host/evaluate.ts';
-import { waitAtMost } from '../../io/clock.ts';
 import { tryTakeVmLock, type VmLock } from '../../kv/device-lock.ts';
 import { updateIncident } from '../../kv/store.ts';
 import { vmNameText } from '../../messages/text.ts';
