@@ -126,11 +126,11 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 	};
 }
 
-/** Nobody reaches the VMs of a host without its tenant network. That needs at least a warning. */
+/** Nobody reaches the running VMs of a host without its tenant network. That needs at least a warning. */
 export function watchTenantNetwork(world: World, verdicts: Verdicts, host: string): void {
 	const { history, nova, events, downVms } = world;
 	const { isTrue: isCut, beganAt } = history('link-down', host, 'tenant');
-	if (!isCut || !nova.vmsOn(host).some((vm) => !downVms.has(vm))) return;
+	if (!isCut || !nova.vmsOn(host).some((vm) => vm.copies.has(host) && !downVms.has(vm))) return;
 	const { level = 'info' } = events.findLast(({ hosts }) => hosts.includes(host)) ?? {};
 	if (level !== 'info') return;
 	// No host can be named without that network's cluster.
