@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 210
     # The suites install Debian 12's OpenStack, create network namespaces, and boot hosts with systemd.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     defaults:
       run:
@@ -61,7 +61,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - uses: actions/setup-go@v7
         with:
           go-version: stable

@@ -68,7 +68,7 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		outdir: workDir,
 		bundle: true,
 		platform: 'node',
-		target: 'node20',
+		target: 'node26',
 		format: 'cjs',
 		// Turn import() into require(). Starting Node's ESM loader takes longer than the imports do.
 		supported: { 'dynamic-import': false },
@@ -83,7 +83,7 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 	const { code: launcherCode } = await transform(launcher, {
 		loader: 'ts',
 		format: 'cjs',
-		target: 'node20',
+		target: 'node26',
 	});
 	const written = outputFiles.map(async ({ path, text }) => {
 		const codePath = path.replace(/\.js$/, '.code.js');
@@ -92,7 +92,7 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		// keeps the top-level names for stack traces.
 		const { code } = await transform(text.replace(/^#!.*\n/, ''), {
 			minify: true,
-			target: 'node20',
+			target: 'node26',
 		});
 		const hash = createHash('sha256').update(code).digest('hex');
 		await writeFile(codePath, `${code}// ${hash}`);

@@ -28,16 +28,13 @@ const usage = `usage: npm run package -- [--arch amd64|arm64]... [--out DIR] [--
   --version  default: the version in package.json, followed by the commit's time and hash
   --fast     compress less, for tests: this takes seconds, and the packages are a third larger`;
 
-/** The newest nfpm that Debian 13's Go can build. */
-const nfpmVersion = '2.43.0';
+const nfpmVersion = '2.49.1';
 
 async function buildNfpmIfMissing(): Promise<string> {
 	const folder = await ensureCachedFolder(`nfpm-${nfpmVersion}`, async (GOBIN) => {
 		const { failed } = await execa('go', ['version'], { reject: false });
 		if (failed)
-			throw new Error(
-				'Go 1.23 or later is needed to build nfpm. Install golang-go on Debian 13, or get it from https://go.dev/dl',
-			);
+			throw new Error('Go 1.27 or later is needed to build nfpm. Get it from https://go.dev/dl');
 		console.error(
 			'package: downloading and compiling the packaging tool nfpm, which takes some minutes (first run only)',
 		);

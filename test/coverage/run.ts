@@ -57,8 +57,7 @@ async function instrument(copy: string, file: string, text: string): Promise<Bra
 async function prepare(copy: string): Promise<void> {
 	await cp(fromRoot('dist'), join(copy, 'dist'), { recursive: true });
 	await mkdir(join(copy, '.cache'));
-	for (const tool of ['.cache/consul', '.cache/node-24'])
-		await symlink(fromRoot(tool), join(copy, tool));
+	await symlink(fromRoot('.cache/consul'), join(copy, '.cache/consul'));
 	for (const folder of testsOfText) await rm(join(copy, folder), { recursive: true });
 }
 

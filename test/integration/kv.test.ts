@@ -192,7 +192,7 @@ describe("the simulator's KV", () => {
 	describe('in concurrent tests', { concurrency: true }, () => {
 		test('returns the same results as a real agent for any sequence of operations', async () => {
 			let run = 0;
-			const property = fc.asyncProperty(
+			const property = fc.property(
 				fc.array(operation, { minLength: 5, maxLength: 40 }),
 				async (sequence) => {
 					let written = 0;

@@ -5,13 +5,7 @@
 
 /** The category of an error. `run.ts` maps each to an exit code. `PARTLY` is a failed write. */
 export type ErrorCode =
-	| 'INPUT'
-	| 'CONFIG'
-	| 'USAGE'
-	| 'CONSUL'
-	| 'MASAKARI'
-	| 'PARTLY'
-	| 'DEADLINE';
+	'INPUT' | 'CONFIG' | 'USAGE' | 'CONSUL' | 'MASAKARI' | 'PARTLY' | 'DEADLINE';
 
 /** An error that an operator can act on. Its message names the file, line, key, host or address. */
 export abstract class HostmonitorError extends Error {

@@ -156,7 +156,7 @@ async function repeatPatientCycles(readers: Readers, context: Context): Promise<
 	const { clock } = context;
 	const [listHosts, listVms] = [oneAtATime(), oneAtATime()];
 	const latest: { masakari?: MasakariFacts } = {};
-	for (let endsAt = context.requestStartDeadline; clock.uptime() < endsAt; ) {
+	for (let endsAt = context.requestStartDeadline; clock.uptime() < endsAt;) {
 		const nextCycleAt = clock.uptime() + timers.checkInterval;
 		listHosts(async () => {
 			const maybeUnhealthy = hostsInQuestion(await readStored(context));

@@ -67,7 +67,7 @@ export const isPattern = (name: string): boolean => /[*?]/.test(name);
  */
 export function matchesGlob(pattern: string, text: string): boolean {
 	let [patternIndex, afterStar, retryIndex] = [0, -1, 0];
-	for (let i = 0; i < text.length; ) {
+	for (let i = 0; i < text.length;) {
 		if (pattern[patternIndex] === '*') [afterStar, retryIndex] = [++patternIndex, i];
 		else if (pattern[patternIndex] === '?' || pattern[patternIndex] === text[i])
 			[patternIndex, i] = [patternIndex + 1, i + 1];

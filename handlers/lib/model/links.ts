@@ -34,8 +34,7 @@ export const stallsTcp = (fault: LinkFault): boolean => fault.is_useless;
 
 /** The result of measuring one link once. `silent`: it is down, or ICMP is filtered. */
 export type Measurement =
-	| { readonly kind: 'bad'; readonly fault: LinkFault }
-	| { readonly kind: 'good' | 'silent' };
+	{ readonly kind: 'bad'; readonly fault: LinkFault } | { readonly kind: 'good' | 'silent' };
 
 /** One controller's record of a link that it or another controller suspects. */
 export type LinkState = shape.TypeOf<typeof linkStateShape>;

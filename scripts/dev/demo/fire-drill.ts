@@ -42,7 +42,10 @@ export async function runFireDrill({
 	});
 	// A real host boots when it is powered on. Here its processes have to be started.
 	const isOnAgain = () => bmc.powerOffCount() > 0 && bmc.power() === 'on';
-	await eventually(() => isOnAgain() || shell.exitCode !== null, { timeoutMs, what: 'power' });
+	await eventually(() => isOnAgain() || shell.nodeChildProcess.exitCode !== null, {
+		timeoutMs,
+		what: 'power',
+	});
 	if (isOnAgain()) await start(emptyHost);
 	return !(await shell).failed;
 }

@@ -11,7 +11,7 @@ import { readSources, sitePathOf } from './pages.ts';
 const requirements = 'scripts/dev/site/requirements.txt';
 
 /** The build of Mermaid that is a single script. It has flowcharts and sequence diagrams. */
-const mermaid = { name: '@mermaid-js/tiny', version: '11.17.2' };
+const mermaid = { name: '@mermaid-js/tiny', version: '12.4.0' };
 
 /** Returns a Python that has Sphinx. */
 async function fetchSphinx(): Promise<string> {

@@ -44,5 +44,4 @@ export async function stopClock({ clock }: Page, now: number): Promise<void> {
 	await clock.pauseAt(now);
 }
 
-// biome-ignore lint/performance/useDomNodeTextContent: only what is shown counts
 export const visibleText = (page: Page, selector: string) => page.innerText(selector);

@@ -67,7 +67,7 @@ export async function listen(
 function peerOf(socket: Socket): Peer {
 	const chunks: Buffer[] = [];
 	const requestStarted = new Promise<void>((resolve) => {
-		socket.on('data', (chunk) => {
+		socket.on('data', (chunk: Buffer) => {
 			chunks.push(chunk);
 			// TLS is still writing session tickets. That write would hit a reset before a read does.
 			setImmediate(resolve);

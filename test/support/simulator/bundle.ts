@@ -67,7 +67,7 @@ export async function bundleRunner(entryPoint: string, changed?: ChangedFile): P
 		outfile: file,
 		bundle: true,
 		platform: 'node',
-		target: 'node20',
+		target: 'node26',
 		format: 'esm',
 		logLevel: 'warning',
 		// The YAML parser is CommonJS, and requires Node's own modules.

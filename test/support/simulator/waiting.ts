@@ -6,7 +6,7 @@ import type { NotFound } from '../clusters/until-found.ts';
 
 export function untilOn({ time, bugs }: Cloud, timeoutSeconds: number) {
 	return async <T>(what: string, find: () => T | NotFound | Promise<T | NotFound>): Promise<T> => {
-		for (const end = time.seconds + timeoutSeconds; time.seconds < end; ) {
+		for (const end = time.seconds + timeoutSeconds; time.seconds < end;) {
 			assert.deepEqual(bugs, []);
 			const found = await find();
 			if (found) return found;

@@ -2,7 +2,7 @@
 
 export const tsx = 'node --import tsx';
 
-/** Node 20 applies the timeout to a whole file, and the playbook's tests can take an hour. */
+/** The playbook's tests can take an hour. */
 export const nodeTest = (files: string, concurrency = 1) =>
 	`${tsx} --test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=5400000 ${files}`;
 

@@ -14,7 +14,6 @@ export const isBefore = (tier: Tier, other: Tier): boolean =>
 export const setups = {
 	consul: 'sh scripts/setup',
 	build: 'npm run -s build',
-	node24: 'sh test/support/setup/node 24 true',
 	prometheus: 'sh test/support/setup/prometheus',
 	receivers: 'sh test/support/setup/receivers',
 	chromium: 'sh test/support/setup/chromium',

@@ -69,7 +69,7 @@ test('return --power-on brings a rack back, also after Ctrl-C and beside a host 
 			printed += lines;
 			const isDue =
 				interruptAfter.length > 0 && interruptAfter.every((one) => printed.includes(one));
-			if (isDue && !child.killed) child.kill('SIGINT');
+			if (isDue && !child.nodeChildProcess.killed) child.kill('SIGINT');
 		});
 		const { exitCode, all } = await child;
 		t.diagnostic(all);

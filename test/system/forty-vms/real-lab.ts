@@ -138,7 +138,7 @@ async function runCommand(real: RealCloud, argv: readonly string[], interruptAt?
 		timeout: timeoutSeconds * 1000,
 	});
 	child.stdout.on('data', (lines) => {
-		if (interruptAt?.test(String(lines)) && !child.killed) child.kill('SIGINT');
+		if (interruptAt?.test(String(lines)) && !child.nodeChildProcess.killed) child.kill('SIGINT');
 	});
 	const { exitCode, all } = await child;
 	return { ok: exitCode === 0, text: all };

@@ -18,7 +18,7 @@ import { slow } from '#test/support/suites/slow.ts';
 import {
 	type AnsibleRelease,
 	ansibleBinDir,
-	installAnsibleReleases,
+	installOldestAnsible,
 	provideVaultPassword,
 	unevaluableVariables,
 } from './ansible-releases.ts';
@@ -100,7 +100,7 @@ async function assertProtected(...names: readonly string[]): Promise<void> {
 describe('day two with fencing, on Debian 13', slow, () => {
 	before(async () => {
 		workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-day-two-'));
-		await installAnsibleReleases();
+		await installOldestAnsible();
 		await execa('sh', [join(root, 'test/support/setup/fencing')]);
 		await providePackages(workDir);
 		hosts = await startHosts(4, 'trixie');

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { execa } from 'execa';
-import { ansibleBinDir, installAnsibleReleases, unevaluableVariables } from './ansible-releases.ts';
+import { ansibleBinDir, installOldestAnsible, unevaluableVariables } from './ansible-releases.ts';
 import { runTasks } from './local-tasks.ts';
 
-before(installAnsibleReleases);
+before(installOldestAnsible);
 
 test('the filters that are plain functions pass their own tests', async () => {
 	const tests = join(import.meta.dirname, 'test_filters.py');

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { slow, slowIf } from '#test/support/suites/slow.ts';
-import { installAnsibleReleases } from './ansible-releases.ts';
+import { installOldestAnsible } from './ansible-releases.ts';
 import { checkCloud, readRendered } from './local-cloud.ts';
 import { writeTree } from './local-tasks.ts';
 
@@ -48,12 +48,12 @@ const allPoints = [
 	"Masakari's own host monitor",
 ];
 
-for (const release of ['usual', 'oldest', 'newest'] as const) {
+for (const release of ['newest', 'oldest'] as const) {
 	test(
 		`one run of the ${release} ansible-core names all that is open`,
-		slowIf(release !== 'usual'),
+		slowIf(release !== 'newest'),
 		async () => {
-			if (release !== 'usual') await installAnsibleReleases();
+			if (release !== 'newest') await installOldestAnsible();
 			const output = await checkCloud(2, unsafeFiles, unsafeCloud, { release });
 			assert.deepEqual(openPointsIn(output), allPoints);
 			assert.match(output, /"VM disks: ask"/);

@@ -11,7 +11,7 @@ import { after, test } from 'node:test';
 import { execa, execaSync } from 'execa';
 import { openRabbitmq } from '#core/io/rabbitmq/rabbitmq-client.ts';
 import { slow, slowIf } from '#test/support/suites/slow.ts';
-import { type AnsibleRelease, ansibleBinDir, installAnsibleReleases } from './ansible-releases.ts';
+import { type AnsibleRelease, ansibleBinDir, installOldestAnsible } from './ansible-releases.ts';
 import { checkCloud, readRendered } from './local-cloud.ts';
 import { roleDir, runTasks, workDir, writeFakeProgram, writeTree } from './local-tasks.ts';
 import { fakeRabbitmq } from './rabbitmq.ts';
@@ -73,7 +73,7 @@ const importTasks = (file: string) => ({
 async function createUser(
 	cells: Readonly<Record<string, readonly [string, string]>>,
 	vars: object,
-	{ inventory = {}, options = [] as string[], release = 'usual' as AnsibleRelease } = {},
+	{ inventory = {}, options = [] as string[], release = 'newest' as AnsibleRelease } = {},
 ) {
 	writeFakeProgram('ip', 'true');
 	const computes = Object.entries(cells).map(([host, cell]) => [
@@ -106,12 +106,12 @@ async function createUser(
 
 const twoCells = { h2: ['127.0.0.1', '/'], h3: ['127.0.0.1', 'nova_b'] } as const;
 
-for (const release of ['usual', 'oldest', 'newest'] as const) {
+for (const release of ['newest', 'oldest'] as const) {
 	test(
 		`the ${release} ansible-core creates the user in each cell and nowhere else, once, and shows no password`,
-		slowIf(release !== 'usual'),
+		slowIf(release !== 'newest'),
 		async () => {
-			if (release !== 'usual') await installAnsibleReleases();
+			if (release !== 'newest') await installOldestAnsible();
 			resetBroker('docker');
 			assert.ok((await createUser(twoCells, kolla, { release })).hasChanged);
 			const { tags, permissions: granted } = usersOf('docker').hostmonitor;

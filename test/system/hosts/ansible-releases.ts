@@ -1,17 +1,17 @@
-/** The releases of ansible-core that the tests run, as the set-ups `ansible` and `ansible-range` install them, and their environment. */
+/** The releases of ansible-core that the tests run, as the set-ups `ansible` and `ansible-oldest` install them, and their environment. */
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 
-const folders = { usual: 'ansible', oldest: 'ansible-oldest', newest: 'ansible-newest' };
+const folders = { newest: 'ansible', oldest: 'ansible-oldest' };
 export type AnsibleRelease = keyof typeof folders;
 
-export const ansibleBinDir = (release: AnsibleRelease = 'usual'): string =>
+export const ansibleBinDir = (release: AnsibleRelease = 'newest'): string =>
 	fromRoot(`.cache/${folders[release]}/bin`);
 
-export const installAnsibleReleases = () => execa(fromRoot('test/support/setup/ansible-range'));
+export const installOldestAnsible = () => execa(fromRoot('test/support/setup/ansible-oldest'));
 
 /** Writes the vault password that a first installation needs into `dir`, and returns the variable that an operator exports. */
 export function provideVaultPassword(dir: string) {

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { execa } from 'execa';
 import { parse } from 'yaml';
 import { slow, slowIf } from '#test/support/suites/slow.ts';
-import { type AnsibleRelease, installAnsibleReleases } from './ansible-releases.ts';
+import { type AnsibleRelease, installOldestAnsible } from './ansible-releases.ts';
 import { roleDir, runTasks, writeTree } from './local-tasks.ts';
 
 type Task = Readonly<Record<string, unknown>>;
@@ -59,7 +59,7 @@ async function runVerbosely(
 	release: AnsibleRelease,
 	...options: readonly string[]
 ) {
-	if (release !== 'usual') await installAnsibleReleases();
+	if (release !== 'newest') await installOldestAnsible();
 	const cloud = {
 		hostmonitor_controllers: ['h1'],
 		hostmonitor_computes: ['h1'],
@@ -115,11 +115,11 @@ const mistakes = [
 	],
 ] as const;
 
-for (const release of ['usual', 'oldest', 'newest'] as const) {
+for (const release of ['newest', 'oldest'] as const) {
 	for (const [title, file, lines, causes] of mistakes) {
 		test(
 			`the ${release} ansible-core names ${title}, without the secret`,
-			slowIf(release !== 'usual'),
+			slowIf(release !== 'newest'),
 			async () => {
 				const output = await runVerbosely(2, file, lines.join('\n'), release);
 				for (const cause of causes) assert.match(output, cause);
@@ -138,7 +138,7 @@ async function writeSecretFile(exitCode: 0 | 2, path: string, ...options: readon
 		exitCode,
 		'write-secret-file',
 		JSON.stringify(variables),
-		'usual',
+		'newest',
 		...options,
 	);
 }

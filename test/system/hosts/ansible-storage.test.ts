@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
 import { slow } from '#test/support/suites/slow.ts';
-import { type AnsibleRelease, ansibleBinDir, installAnsibleReleases } from './ansible-releases.ts';
+import { type AnsibleRelease, ansibleBinDir, installOldestAnsible } from './ansible-releases.ts';
 import { checkCloud } from './local-cloud.ts';
 import type { Files } from './local-tasks.ts';
 
@@ -44,7 +44,7 @@ const summarize = (
 	exitCode: 0 | 2,
 	files: Files,
 	more: object,
-	release: AnsibleRelease = 'usual',
+	release: AnsibleRelease = 'newest',
 ) => checkCloud(exitCode, files, { ...readyToAct, ...more }, { release });
 
 for (const release of ['oldest', 'newest'] as const) {
@@ -52,7 +52,7 @@ for (const release of ['oldest', 'newest'] as const) {
 		`the ${release} ansible-core shows what it has found, what is lost, and Masakari's lines`,
 		slow,
 		async () => {
-			await installAnsibleReleases();
+			await installOldestAnsible();
 			const files = { ...cephCloud, 'pasted.yml': 'hostmonitor_config: { metrics_dir: /a }' };
 			const output = await summarize(0, files, recommended, release);
 			assert.match(

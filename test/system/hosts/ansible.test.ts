@@ -20,7 +20,7 @@ import { slow, slowIf } from '#test/support/suites/slow.ts';
 import {
 	type AnsibleRelease,
 	ansibleBinDir,
-	installAnsibleReleases,
+	installOldestAnsible,
 	provideVaultPassword,
 	unevaluableVariables,
 } from './ansible-releases.ts';
@@ -168,7 +168,7 @@ function writeInventory({ vars, children }: Inventory = kollaInventory(computes)
 	writeFileSync(join(workDir, 'inventory.yml'), JSON.stringify({ all }));
 }
 
-const runPlaybook = (...args: readonly string[]) => runPlaybookWith('usual', ...args);
+const runPlaybook = (...args: readonly string[]) => runPlaybookWith('newest', ...args);
 
 function runPlaybookWith(release: AnsibleRelease, ...args: readonly string[]) {
 	const command = ['ansible-playbook', '-i', 'inventory.yml', 'hostmonitor.deploy.site', ...args];
@@ -191,7 +191,7 @@ const changedHosts = (output: string) =>
 	[...output.matchAll(/^(\w+) +: ok=\d+ +changed=[1-9]/gm)].map(([, host]) => host);
 
 before(async () => {
-	if (!slow.skip) await installAnsibleReleases();
+	if (!slow.skip) await installOldestAnsible();
 	mkdirSync(join(workDir, 'bin'));
 	for (const name of basicPrograms) symlinkSync(`/usr/bin/${name}`, join(workDir, 'bin', name));
 	await installCollection('1.0.0');
@@ -358,7 +358,7 @@ async function runPlaybookOkWith(release: AnsibleRelease, ...args: readonly stri
 	assert.equal(exitCode, 0, all);
 	return all;
 }
-const runPlaybookOk = (...args: readonly string[]) => runPlaybookOkWith('usual', ...args);
+const runPlaybookOk = (...args: readonly string[]) => runPlaybookOkWith('newest', ...args);
 
 /**
  * Asserts that the playbook ended with these hosts protected, and waits until another controller

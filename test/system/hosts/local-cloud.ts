@@ -70,7 +70,7 @@ export function checkCloud(exitCode: 0 | 2, files: Files, more: object, options:
 		{ set_fact: { _hostmonitor_adds_derived: true } },
 		{ copy: { dest: renderedFile, content, mode: '0600' }, run_once: true },
 	];
-	const { release = 'usual' } = options;
+	const { release = 'newest' } = options;
 	return runTasks(exitCode, 'summary', vars, {
 		hosts: ['h1', 'h2'],
 		inventory,

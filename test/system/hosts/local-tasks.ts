@@ -45,7 +45,7 @@ export async function runTasks(
 		hosts = ['h1'],
 		inventory = {},
 		postTasks = [] as readonly object[],
-		release = 'usual' as AnsibleRelease,
+		release = 'newest' as AnsibleRelease,
 		options = [] as readonly string[],
 	} = {},
 ): Promise<string> {

@@ -32,7 +32,7 @@ for (const [name, text, expected] of cases) {
 	});
 }
 
-test('INI: any quoted text is read back unchanged', () => {
+test('INI: any quoted text is read back unchanged', async () => {
 	const texts = fc
 		.string({ unit: 'grapheme-ascii' })
 		.filter((text) => text !== '' && text === text.trim() && !text.includes('\\$'));
@@ -48,10 +48,10 @@ test('INI: any quoted text is read back unchanged', () => {
 			assert.equal(optionValue(ini, 'a', 'b', optionTypes.text), text);
 		},
 	);
-	fc.assert(property, { numRuns: 500 });
+	await fc.assert(property, { numRuns: 500 });
 });
 
-test('INI: any text is either parsed, or rejected with a line number and without its value (I7, I8)', () => {
+test('INI: any text is either parsed, or rejected with a line number and without its value (I7, I8)', async () => {
 	const unit = fc.constantFrom(...'\n\r\t []=:#"$\\{}.b', '$b', '\nb=', 'hunter2');
 	const property = fc.property(fc.string({ unit }), (text) => {
 		try {
@@ -61,5 +61,5 @@ test('INI: any text is either parsed, or rejected with a line number and without
 			assert.match(error.message, /^x:\d+: (?!.*hunter2)/);
 		}
 	});
-	fc.assert(property, { numRuns: 1000 });
+	await fc.assert(property, { numRuns: 1000 });
 });

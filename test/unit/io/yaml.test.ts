@@ -240,7 +240,7 @@ test("a map's own keys override merged keys, and an earlier merged map overrides
 	]);
 });
 
-test('any value survives a round trip: as JSON, in block style, with aliases, and with Windows line endings', () => {
+test('any value survives a round trip: as JSON, in block style, with aliases, and with Windows line endings', async () => {
 	const property = fc.property(fc.jsonValue({ maxDepth: 3 }), (generated) => {
 		const shared: unknown = JSON.parse(JSON.stringify([generated]));
 		const value = { first: shared, second: shared };
@@ -253,10 +253,10 @@ test('any value survives a round trip: as JSON, in block style, with aliases, an
 			assert.deepEqual(parseYaml('/x', text).value, value);
 		}
 	});
-	fc.assert(property, { numRuns: 150 });
+	await fc.assert(property, { numRuns: 150 });
 });
 
-test('any text is parsed as standard YAML, or is rejected with a line number and without being quoted (I7, I8)', () => {
+test('any text is parsed as standard YAML, or is rejected with a line number and without being quoted (I7, I8)', async () => {
 	const unit = fc.constantFrom(
 		...'\n\t []{},*&!|>%"#\\\u00a0',
 		'hunter2',
@@ -276,5 +276,5 @@ test('any text is parsed as standard YAML, or is rejected with a line number and
 			assert.doesNotMatch(error.message, /hunter2/);
 		}
 	});
-	fc.assert(property, { numRuns: 1000 });
+	await fc.assert(property, { numRuns: 1000 });
 });

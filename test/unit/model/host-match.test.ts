@@ -94,7 +94,7 @@ for (const [what, names, hosts] of [
 
 const textOf = (letters: string) => fc.string({ unit: fc.constantFrom(...letters), minLength: 1 });
 
-test('no expression causes an error, and an exact name matches only that host', () => {
+test('no expression causes an error, and an exact name matches only that host', async () => {
 	const property = fc.property(
 		textOf('a1:.,-[]{}'),
 		textOf('a1:.,-[]{}*? '),
@@ -111,22 +111,22 @@ test('no expression causes an error, and an exact name matches only that host', 
 			);
 		},
 	);
-	fc.assert(property, seeded);
+	await fc.assert(property, seeded);
 });
 
-test('a pattern matches the same names as the equivalent regular expression', () => {
+test('a pattern matches the same names as the equivalent regular expression', async () => {
 	const property = fc.property(textOf('ab**?'), textOf('ab'), (pattern, host) => {
 		const expression = new RegExp(`^${pattern.replaceAll('?', '.').replaceAll('*', '.*')}$`);
 		assert.equal(hostMatcher(new Set([host]))(pattern).length === 1, expression.test(host));
 	});
-	fc.assert(property, seeded);
+	await fc.assert(property, seeded);
 });
 
-test('no entry is lost when entries are rekeyed to their hosts', () => {
+test('no entry is lost when entries are rekeyed to their hosts', async () => {
 	const names = fc.array(fc.constantFrom('a', 'a.', 'a.b', 'a.c', 'a.b.c', 'b'));
 	const property = fc.property(names, names, (entryNames, hostNames) => {
 		const entries = new Map(entryNames.map((name) => [name, name]));
 		assert.deepEqual([...rekeyByHost(entries, new Set(hostNames)).values()], [...entries.keys()]);
 	});
-	fc.assert(property, seeded);
+	await fc.assert(property, seeded);
 });

@@ -41,8 +41,8 @@ test('a network that is missing from the vector is unknown, never down (I5)', ()
 	assert.equal(decideVerdict(defaultMatrix(networks), { storage: 'down' }), 'recovery');
 });
 
-test('any matrix of one to four networks is read as written, and decides only if all completions agree (I5)', () => {
-	fc.assert(
+test('any matrix of one to four networks is read as written, and decides only if all completions agree (I5)', async () => {
+	await fc.assert(
 		fc.property(arbitraryMatrix, ({ sequence, actions }) => {
 			const matrix = parseMatrixText(
 				matrixYamlOf(sequence, yamlRowsOf(sequence.length, actions)),

@@ -51,8 +51,8 @@ for (const [name, key] of keys) {
 		assert.equal(nameOfKey(key), name.toLowerCase());
 	});
 }
-test('a key has only characters that Consul accepts, and decodes to its host', () => {
-	fc.assert(
+test('a key has only characters that Consul accepts, and decodes to its host', async () => {
+	await fc.assert(
 		fc.property(fc.string({ unit: 'binary' }), (name) => {
 			const host = hostIdOf(name);
 			assert.match(escapeForKey(host), /^([a-z0-9_-][a-z0-9._-]*)?$/);

@@ -84,7 +84,7 @@ for (const { name, text, expected } of invalid) {
 	});
 }
 
-test('any mistake in a row of a matrix file is rejected with a line number (I8)', () => {
+test('any mistake in a row of a matrix file is rejected with a line number (I8)', async () => {
 	const mutations = fc.constantFrom<(rows: string[], index: number) => string[]>(
 		(rows, index) => rows.with(index, (rows[index] ?? '').replace('[', "['up', ")),
 		(rows, index) => rows.with(index, (rows[index] ?? '').replace(/'(up|down)'(, )?/, '')),
@@ -94,7 +94,7 @@ test('any mistake in a row of a matrix file is rejected with a line number (I8)'
 		(rows, index) => rows.with(index, (rows[index] ?? '').replace('action', 'actions')),
 		(rows, index) => rows.with(index, (rows[index] ?? '').replace("']", "'")),
 	);
-	fc.assert(
+	await fc.assert(
 		fc.property(arbitraryMatrix, mutations, fc.nat(), ({ sequence, actions }, mutate, n) => {
 			const rows = yamlRowsOf(sequence.length, actions);
 			parseMatrixText(matrixYamlOf(sequence, rows), sequence);

@@ -33,8 +33,8 @@ for (const { name, text, expected } of cases) {
 	});
 }
 
-test('shallow JSON is never too deep, and the same JSON inside 65 lists always is', () => {
-	fc.assert(
+test('shallow JSON is never too deep, and the same JSON inside 65 lists always is', async () => {
+	await fc.assert(
 		fc.property(fc.json({ maxDepth: 5 }), (text) => {
 			assert.equal(isTooDeep(text), false);
 			assert.equal(isTooDeep(`${'['.repeat(65)}${text}${']'.repeat(65)}`), true);

@@ -44,13 +44,13 @@ test('a duration is accepted in common spellings, if each number has a unit', ()
 		assert.equal(parseDuration(text), undefined, text);
 	}
 });
-test('a formatted duration parses to the same value, and no text gives a negative or fractional one', () => {
+test('a formatted duration parses to the same value, and no text gives a negative or fractional one', async () => {
 	const seeded = { seed: 26 };
 	const roundTrip = fc.property(fc.nat(999), fc.nat(999), fc.nat(999), (h, m, s) => {
 		const ms = ((h * 60 + m) * 60 + s) * 1000;
 		assert.deepEqual([`${h}h ${m} min${s}s`, durationText(ms)].map(parseDuration), [ms, ms]);
 	});
-	fc.assert(roundTrip, seeded);
+	await fc.assert(roundTrip, seeded);
 	const neverNegative = fc.property(
 		fc.string({ unit: fc.constantFrom(...'19hms .,-') }),
 		(text) => {
@@ -58,7 +58,7 @@ test('a formatted duration parses to the same value, and no text gives a negativ
 			assert.ok(Number.isSafeInteger(ms) && ms >= 0);
 		},
 	);
-	fc.assert(neverNegative, seeded);
+	await fc.assert(neverNegative, seeded);
 });
 test('the bounds of a duration are inclusive', () => {
 	const results = [999, 1000, 600_000, 600_001].map((ms) => isWithinBounds(ms, ['1s', '10m']));

@@ -198,8 +198,8 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 		);
 		parseErrorOf(parse, { ...laterVersion, version: '1' });
 	});
-	test(`no JSON makes the parser of ${name} throw anything but an InputError (I8)`, () => {
-		fc.assert(fc.property(fc.jsonValue(), (value) => parseErrorOf(parse, value).length > 0));
+	test(`no JSON makes the parser of ${name} throw anything but an InputError (I8)`, async () => {
+		await fc.assert(fc.property(fc.jsonValue(), (value) => parseErrorOf(parse, value).length > 0));
 	});
 }
 

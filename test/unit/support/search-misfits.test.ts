@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { findMisfits } from '#test/simulated/search/compare/misfits.ts';
 
 const product = 'export interface Nova { readonly hosts: string[]; readonly isUp: boolean }';
-const compilerOptions = { strict: true, noEmit: true, types: [], lib: ['es2023'] };
+const compilerOptions = { strict: true, noEmit: true, types: [], lib: ['es2025'] };
 
 /** What the harness offers as the product's `Nova`, and the error that this causes. */
 const rows: Record<string, [string, RegExp]> = {

@@ -29,13 +29,7 @@ import { recoveryFailureCodes } from './recovery-triggers.ts';
  * acknowledged or unprotected. `removed`: it is no longer monitored.
  */
 export type HostProgress =
-	| 'failed'
-	| 'returning'
-	| 'unsettled'
-	| 'back'
-	| 'evacuated'
-	| 'excluded'
-	| 'removed';
+	'failed' | 'returning' | 'unsettled' | 'back' | 'evacuated' | 'excluded' | 'removed';
 
 export interface HostSummary {
 	readonly progress: HostProgress;

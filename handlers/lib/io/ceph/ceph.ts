@@ -19,8 +19,7 @@ export interface CephAnswer {
 }
 
 export type CephResult =
-	| ({ readonly ok: true } & CephAnswer)
-	| { readonly ok: false; readonly error: string };
+	({ readonly ok: true } & CephAnswer) | { readonly ok: false; readonly error: string };
 
 /**
  * `clients` returns the addresses from which VMs use Ceph. `test-health` fails unless Ceph can write.

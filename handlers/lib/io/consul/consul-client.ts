@@ -184,7 +184,7 @@ export async function waitForResponse(
 		signal: stopSignal,
 	};
 	try {
-		for (let lastIndex = index; ; ) {
+		for (let lastIndex = index; ;) {
 			// Without an index the query does not block, so a slow response means that the agent hangs.
 			const limitMs = lastIndex > 0 ? waitMs + timeoutMs : timeoutMs;
 			const query = `${path}&index=${lastIndex}&wait=60s`;

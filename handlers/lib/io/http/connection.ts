@@ -36,7 +36,7 @@ export interface ResettableSocket {
  *
  * TLSSocket.resetAndDestroy() throws, so TLS is layered on top of this socket. In that case destroy
  * only the TLS socket, which destroys this one immediately. Destroying this one directly from a TLS
- * callback crashes Node 20.20 (SIGSEGV).
+ * callback has crashed Node (SIGSEGV).
  */
 class ResettingSocket extends Socket {
 	#mayCloseNormally = false;
@@ -123,7 +123,7 @@ export async function openResettableSocket(
 		});
 		if (signal.aborted) onAbort();
 		else if (options.socketPath === undefined) {
-			raw.connect({ host: hostnameOf(url), port: portOf(url), noDelay: true });
+			raw.setNoDelay().connect({ host: hostnameOf(url), port: portOf(url) });
 		} else {
 			raw.isUnix = true;
 			raw.connect({ path: options.socketPath });

@@ -102,8 +102,7 @@ export type NotificationListResult =
 
 /** The result of an update. `status` is the HTTP status of a refusal. */
 export type UpdateResult =
-	| { readonly ok: true }
-	| { readonly ok: false; readonly error: string; readonly status?: number };
+	{ readonly ok: true } | { readonly ok: false; readonly error: string; readonly status?: number };
 
 export type NotificationStatusResult =
 	| ({ readonly ok: true } & Omit<NotificationState, 'uuid'>)

@@ -127,8 +127,7 @@ export type Obstacle =
 	| 'unfenced';
 
 export type Decision =
-	| { readonly kind: 'start' | 'evacuate' }
-	| { readonly kind: 'leave'; readonly obstacle: Obstacle };
+	{ readonly kind: 'start' | 'evacuate' } | { readonly kind: 'leave'; readonly obstacle: Obstacle };
 
 const leave = (obstacle: Obstacle): Decision => ({ kind: 'leave', obstacle });
 

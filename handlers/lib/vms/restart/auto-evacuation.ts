@@ -141,7 +141,7 @@ async function takeSteps(
 		underWay.has(id) || Math.min(clock.uptime(), lastRepeatAt) < (nextTurnAt.get(id) ?? -Infinity);
 	const isPreferred = ({ inNova }: Step) => isHaEnabled(inNova, context);
 	const batches: Promise<void>[] = [];
-	for (let plan: HostPlan | null = first; plan && (await lock.isHeld()); ) {
+	for (let plan: HostPlan | null = first; plan && (await lock.isHeld());) {
 		const automatic = automaticSteps(plan);
 		const size = batches.length === 0 ? 1 : batchSize - underWay.size;
 		const steps = remainingSteps(automatic, hasHadTurn, isPreferred).slice(0, size);

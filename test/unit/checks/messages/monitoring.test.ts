@@ -50,8 +50,7 @@ const controllers = ['c1', 'c2', 'c3'];
 
 /** The world that one controller observes, or `silent` if its checks have stopped running. */
 type ControllerInput =
-	| (WorldSpec & { readonly offsetMs?: number; readonly findings?: readonly Finding[] })
-	| 'silent';
+	(WorldSpec & { readonly offsetMs?: number; readonly findings?: readonly Finding[] }) | 'silent';
 
 const masakariIn = ({ masakari, offsetMs = 300 }: Exclude<ControllerInput, 'silent'>) =>
 	masakari ?? { ...masakariOf(Object.keys(healthyHosts)), offsetMs };

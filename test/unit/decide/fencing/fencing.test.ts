@@ -550,7 +550,7 @@ test('a reading counts only in its own round, and never after Masakari was notif
 	);
 });
 
-test('for any sequence of readings, a proof needs the last three to be off (property)', () => {
+test('for any sequence of readings, a proof needs the last three to be off (property)', async () => {
 	const event = fc.record({
 		reading: fc.constantFrom<PowerReading>(on, off, off, off, error),
 		waitMs: fc.constantFrom(
@@ -561,7 +561,7 @@ test('for any sequence of readings, a proof needs the last three to be off (prop
 			timersMs.fencingProofLifetime + 1,
 		),
 	});
-	fc.assert(
+	await fc.assert(
 		fc.property(fc.array(event, { maxLength: 20 }), (events) => {
 			let incident = fencingIncidentOf('n1', -60);
 			let at = now;

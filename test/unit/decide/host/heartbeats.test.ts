@@ -16,8 +16,7 @@ import {
 
 /** The dates of n1 and of the witness n2 in seconds, and their other fields. Null if Nova is away. */
 type Reading =
-	| [n1: number, n2: number, ofN1?: Partial<ComputeService>, ofN2?: Partial<ComputeService>]
-	| null;
+	[n1: number, n2: number, ofN1?: Partial<ComputeService>, ofN2?: Partial<ComputeService>] | null;
 
 function countsAfter(readings: readonly Reading[]) {
 	const { stored, settings, snapshots } = worldOf(healthyExcept({ n1: 'down/down/down' }));

@@ -286,9 +286,9 @@ const anyOutcome = fc.oneof(
 		waitMs: fc.nat(600_000),
 	}),
 );
-test('after any sequence of outcomes, an accepted incident stays accepted and is valid (I2)', () => {
+test('after any sequence of outcomes, an accepted incident stays accepted and is valid (I2)', async () => {
 	const steps = fc.array(fc.tuple(anyOutcome, fc.integer({ min: 1, max: 3 }), fc.boolean()));
-	fc.assert(
+	await fc.assert(
 		fc.property(steps, (sequence) => {
 			let incident = withNewAttempt(undefined, host, start);
 			let [at, isAccepted] = [now, false];

@@ -99,8 +99,7 @@ export function incidentsToLookUp(
  * exist.
  */
 export type NotificationLookUp =
-	| { readonly ok: true; readonly source?: string }
-	| { readonly ok: false; readonly gone?: true };
+	{ readonly ok: true; readonly source?: string } | { readonly ok: false; readonly gone?: true };
 
 /**
  * Reports incidents that are `notified` in KV, but whose notification is missing in Masakari or

@@ -240,7 +240,7 @@ const entryOf = (name: string, segment: string): SegmentHost => {
 	return { uuid: 'u', name, segment, on_maintenance: true, segment_enabled: true };
 };
 
-test('each finding is one line and the output fits, whatever hosts and segments are called', () => {
+test('each finding is one line and the output fits, whatever hosts and segments are called', async () => {
 	const hostile = fc.oneof(
 		fc.string({ unit: 'binary', minLength: 1, maxLength: 300 }),
 		fc.constantFrom(
@@ -254,7 +254,7 @@ test('each finding is one line and the output fits, whatever hosts and segments 
 		),
 	);
 	const entry = fc.tuple(hostile, hostile);
-	fc.assert(
+	await fc.assert(
 		fc.property(fc.array(entry, { maxLength: 200 }), fc.array(hostile), (entries, nodes) => {
 			const hosts = new Map(entries.map(([n, segment]) => [n.toLowerCase(), entryOf(n, segment)]));
 			const reads = readsOf(
