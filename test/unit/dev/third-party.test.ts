@@ -45,7 +45,7 @@ test('the build fails on a licence that it does not know, and on a missing notic
 
 test('the built executables have the notices of ajv, execa, yaml and their dependencies', () => {
 	const notices = readFileSync(fromRoot('dist/THIRD-PARTY-NOTICES.txt'), 'utf8');
-	for (const name of ['ajv', 'execa', 'yaml', 'cross-spawn'])
+	for (const name of ['ajv', 'execa', 'yaml', 'signal-exit'])
 		assert.match(notices, new RegExp(`^${name} [\\d.]+ \\(\\w+\\)\\n\\n[^]*?Copyright`, 'm'));
 });
 
