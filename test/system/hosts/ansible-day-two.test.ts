@@ -104,8 +104,12 @@ describe('day two with fencing, on Debian 13', slow, () => {
 		await execa('sh', [join(root, 'test/support/setup/fencing')]);
 		await providePackages(workDir);
 		hosts = await startHosts(4, 'trixie');
-		await hosts.sh('h1', 'ip addr add 10.9.0.100/24 dev host0; dpkg --purge fping');
-		await provideFencePackages(hosts, ['h1'], workDir, ['fence-agents-ipmilan', 'fping']);
+		await hosts.sh('h1', 'ip addr add 10.9.0.100/24 dev host0; dpkg --purge fping libatomic1');
+		await provideFencePackages(hosts, ['h1'], workDir, [
+			'fence-agents-ipmilan',
+			'fping',
+			'libatomic1',
+		]);
 		const servers = [process.execPath, '--import', 'tsx', 'test/system/hosts/day-two-servers.ts'];
 		const [file = '', ...args] = hosts.commandOnBridge(...servers);
 		const running = execa(file, args, { cwd: root, reject: false, stderr: 'inherit' });
@@ -129,7 +133,7 @@ describe('day two with fencing, on Debian 13', slow, () => {
 		const megabytes = ([...added.values()].reduce((sum, size) => sum + size) * 1024) / 1e6;
 		t.diagnostic(`${added.size} packages, ${megabytes} MB: ${[...added.keys()].join(' ')}`);
 		assert.ok(megabytes < 100);
-		assert.ok(added.has('fping') && !added.has('openipmi'));
+		assert.ok(added.has('fping') && added.has('libatomic1') && !added.has('openipmi'));
 	});
 
 	test('a host is added by a run that leaves the other compute hosts out', async () => {
