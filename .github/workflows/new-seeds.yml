@@ -25,7 +25,7 @@ jobs:
       matrix:
         suite: [search, model/long, nemesis]
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init
     defaults:
       run:

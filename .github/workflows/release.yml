@@ -31,6 +31,10 @@ jobs:
         with:
           go-version: stable
           cache: false
+      - uses: astral-sh/setup-uv@v7
+        with:
+          # Debian 12's Python is too old for Ansible and Sphinx. This puts that of .python-version on PATH.
+          activate-environment: true
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --global --add safe.directory '*'
       - name: Check that the tag is the version in package.json
@@ -66,6 +70,9 @@ jobs:
         with:
           go-version: stable
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: npm run package -- --arch amd64 --arch arm64 --out "$RUNNER_TEMP/release"
       - run: npm run site -- --out "$RUNNER_TEMP/release"
       - name: Attach the files to the release

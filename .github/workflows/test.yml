@@ -63,6 +63,10 @@ jobs:
         with:
           go-version: stable
           cache: false
+      - uses: astral-sh/setup-uv@v7
+        with:
+          # Debian 12's Python is too old for Ansible and Sphinx. This puts that of .python-version on PATH.
+          activate-environment: true
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --global --add safe.directory '*'
       - run: ${{ matrix.command }}

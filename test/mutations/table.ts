@@ -3,7 +3,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { escapeRegExp } from '#test/support/regexp.ts';
 import type { Sources } from '#test/support/repository.ts';
 
 /** One row of `mutants.yaml`, which describes the columns. */
@@ -35,7 +34,7 @@ export function mutate(
 	{ name, find, replace }: Mutant,
 	sources: Sources,
 ): { readonly file: string; readonly text: string } {
-	const pattern = new RegExp(escapeRegExp(find).replaceAll(' ', '(?:\\s|// .*\\n)+'), 'g');
+	const pattern = new RegExp(RegExp.escape(find).replaceAll('\\x20', '(?:\\s|// .*\\n)+'), 'g');
 	const places = [...sources].flatMap(([file, text]) =>
 		(text.match(pattern) ?? []).map(() => ({ file, text })),
 	);

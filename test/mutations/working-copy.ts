@@ -5,7 +5,6 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink } from 'node:fs/prom
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
-import { escapeRegExp } from '#test/support/regexp.ts';
 import type { TestResult } from './mutant-reporter.ts';
 
 const notCopied = ['.git', '.cache', 'dist', 'node_modules'];
@@ -43,7 +42,7 @@ export async function runTests(
 		'tsx',
 		`--test-reporter=${join(import.meta.dirname, 'mutant-reporter.ts')}`,
 		`--test-reporter-destination=${report}`,
-		...titles.map((title) => `--test-name-pattern=${escapeRegExp(title)}`),
+		...titles.map((title) => `--test-name-pattern=${RegExp.escape(title)}`),
 	];
 	const { timedOut, all } = await execa(process.execPath, [...options, file], {
 		cwd: dir,

@@ -17,7 +17,7 @@ export const setups = {
 	prometheus: 'sh test/support/setup/prometheus',
 	receivers: 'sh test/support/setup/receivers',
 	chromium: 'sh test/support/setup/chromium',
-	venv: 'sh test/support/setup/venv',
+	python: 'sh test/support/setup/python',
 	fencing: 'sh test/support/setup/fencing',
 	fping: 'sh test/support/setup/fping',
 	sushy: 'sh test/support/setup/sushy',

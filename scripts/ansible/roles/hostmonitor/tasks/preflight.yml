@@ -29,7 +29,7 @@
       {{ _hostmonitor_clouds_label ~ ' does not give a valid cloud ' ~ _hostmonitor_cloud_name ~ '.' if _hostmonitor_is_cloud_invalid
       else 'hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix.'
       if _hostmonitor_preflight.rc | default(1) in _hostmonitor_invalid_input else 'The configuration could not be checked.' }}
-      Nothing was installed.
+      Nothing of hostmonitor was installed.
       {{ _hostmonitor_preflight.stdout | default('') | replace(_hostmonitor_clouds_copy, _hostmonitor_path.clouds or '/etc/hostmonitor/clouds.yaml') }}
       {{ _hostmonitor_preflight | hostmonitor_failure }}
     quiet: true

@@ -11,6 +11,9 @@
       ansible.builtin.import_tasks: fencing-file.yml
     - name: Check that it is safe to act
       ansible.builtin.import_tasks: open-points.yml
+    - name: Provide the library that the package's Node needs
+      ansible.builtin.import_tasks: libatomic.yml
+      when: _hostmonitor_role == 'controller'
     - name: Run the preflight checks
       ansible.builtin.import_tasks: preflight.yml
     - name: Check the running cloud

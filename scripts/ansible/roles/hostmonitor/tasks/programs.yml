@@ -1,4 +1,4 @@
-# Installs the distribution's packages that the controllers lack: fence agents, ceph-common, curl, Apprise, fping and libatomic.
+# Installs the distribution's packages that the controllers lack: fence agents, ceph-common, curl, Apprise and fping.
 - name: Install the programs that the controllers run
   vars:
     _hostmonitor_is_apt: "{{ ansible_facts.pkg_mgr == 'apt' }}"

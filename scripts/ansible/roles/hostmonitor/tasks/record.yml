@@ -32,11 +32,9 @@
       mv $record.new $record
   vars:
     _hostmonitor_programs: "{{ _hostmonitor_agent_packages | combine(_hostmonitor_event_packages, _hostmonitor_link_packages) }}"
-    # The package's Node needs it. apt would fetch it with our package, but from an index that may be out of date.
-    _hostmonitor_libatomic: "{{ 'libatomic1' if ansible_facts.pkg_mgr == 'apt' else 'libatomic' }}"
     _hostmonitor_packages: >-
       {{ ([] if '/' in hostmonitor_consul else [hostmonitor_consul])
-      + (_hostmonitor_fence_packages + _hostmonitor_event_packages | list + _hostmonitor_link_packages | list + [_hostmonitor_libatomic]
+      + (_hostmonitor_fence_packages + _hostmonitor_event_packages | list + _hostmonitor_link_packages | list
       if _hostmonitor_role == 'controller' else []) }}
   register: _hostmonitor_missing
   changed_when: false
