@@ -110,6 +110,27 @@ for (const fault of ['off', 'hung'] as const)
 		);
 	});
 
+test('the end of such a page does not stand for the evacuation of a host that it has not named', async () => {
+	const otherSettings = { storm: { at_once: 10, per_hour: 10 } };
+	const story = await startCloud({ hostCount: 24, otherSettings });
+	const { cloud, run, until, wait, events, pages } = story;
+	await wait(100);
+	cloud.machine('n01').enter('off');
+	await until(() => story.own.every(({ host }) => host !== 'n01'));
+	cloud.nova.fullHosts = new Set(cloud.hosts);
+	const others = ['n02', 'n03', 'n04'];
+	for (const host of others) cloud.machine(host).enter('off');
+	const failures = () => cloud.masakari.rows.filter(({ status }) => status === 'failed');
+	await until(() => pages().length > 0 && failures().length === others.length);
+	cloud.nova.fullHosts = new Set();
+	await run(restartVms, '--all');
+	await wait(1800);
+	const told = events
+		.filter(({ kind }) => kind === 'host-recovered')
+		.flatMap(({ host, group }) => group?.hosts ?? host);
+	assert.deepEqual(told.sort(), ['n01', ...others]);
+});
+
 test('a host that waited for its retry in such a page gets its own, if that leaves its VMs stopped', async () => {
 	const otherSettings = { storm: { at_once: 10, per_hour: 10 } };
 	const { cloud, until, wait, pages } = await startCloud({ hostCount: 24, otherSettings });

@@ -49,7 +49,8 @@ export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): R
 	const toldSince = kind === 'host-recovered' ? at - followUpDelayMs : at;
 	const hasAllClear = last?.level === 'info' && last.at >= toldSince;
 	const hasAlarm = !!last && last.level !== 'info';
-	return { id: `${kind}:${hosts[0]}`, hosts, hasAlarm, hasAllClear };
+	// The all-clear may have named only some of these hosts. The others still need their news.
+	return { id: `${kind}:${hosts[0]}:${hasAllClear}`, hosts, hasAlarm, hasAllClear };
 }
 
 /** A host's event that waits for the rest of its rack. */
