@@ -13,7 +13,7 @@ import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { downVmsOf, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { type HostFacts, pausesInForce, type World } from '#core/model/world.ts';
 import { isEmptyHost } from '#core/vms/decide/empty-hosts.ts';
-import { isReported, stageOf } from '#core/vms/decide/stage.ts';
+import { isReported, mayBeStoppedAgain, stageOf } from '#core/vms/decide/stage.ts';
 import type { UnreturnedHost } from '../../messages/rack-news.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
 import { hasFailedRepeatedly } from '../../report/findings/hosts/flapping.ts';
@@ -101,6 +101,7 @@ function progressOfOutage(facts: HostFacts, hasVmAlert: boolean, plan: Plan): Ho
 		if (stage.reason === 'unprotected-left') return 'excluded';
 		const isFinal = stage.kind === 'evacuated' || stage.reason === 'failed';
 		if (!isFinal || mayHaveHarmedVms(host, world.stored)) return 'unsettled';
+		if (mayBeStoppedAgain(host, stage, world)) return 'unsettled';
 		return downVmsOf(list).length > 0 ? 'excluded' : 'evacuated';
 	}
 	if (!incident && verdict === 'none') return null;

@@ -15,6 +15,7 @@ import {
 } from '../../model/incident.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
+import { mayStopMovedVm } from '../../model/vm-list.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { countIfAllMoved, isEmptied } from './empty-hosts.ts';
 import { isMovedAfterStall, lostAtMs, recoveryProblem } from './problems.ts';
@@ -86,6 +87,14 @@ export const isReported = ({ kind }: Stage): boolean => kind !== 'fencing' && ki
 /** Whether all VMs run on other hosts. */
 export const haveVmsMoved = ({ kind, reason }: Stage): boolean =>
 	kind === 'evacuated' && reason !== 'stayed';
+
+/**
+ * Whether an all-clear has to wait, because Masakari may be about to stop a VM that has moved. Only the
+ * end of the notification that has moved the VMs rules that out. A VM that another one moves arrives
+ * locked, and is watched for a while.
+ */
+export const mayBeStoppedAgain = (host: string, { reason }: Stage, world: Records): boolean =>
+	reason !== 'by-masakari' && mayStopMovedVm(vmListOf(host, world.stored), world.now);
 
 /**
  * Whether heartbeats have refuted the host's proof before its evacuation was over, or just after. Later ones usually
