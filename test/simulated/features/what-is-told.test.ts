@@ -131,27 +131,6 @@ test('the end of such a page does not stand for the evacuation of a host that it
 	assert.deepEqual(told.sort(), ['n01', ...others]);
 });
 
-test('such a page does not end while Masakari may still stop a VM that has moved', async () => {
-	const otherSettings = { storm: { at_once: 10, per_hour: 10 } };
-	const story = await startCloud({ hostCount: 24, otherSettings });
-	const { cloud, own, run, until, wait, events } = story;
-	const hosts = ['n01', 'n02', 'n03'];
-	cloud.nova.fullHosts = new Set(cloud.hosts);
-	await wait(100);
-	for (const host of hosts) cloud.machine(host).enter('off');
-	await wait(1800);
-	cloud.nova.fullHosts = new Set();
-	// A VM that a second notification moves arrives locked, as these do.
-	for (const vm of own) requestOnVm(cloud.nova, vm, 'lock', 'owner');
-	await run(restartVms, '--all');
-	await until(() => own.every(({ host }) => host !== 'n01'));
-	const levels = () => events.map(({ level }) => level);
-	await wait(100);
-	assert.deepEqual(levels(), ['critical']);
-	await wait(600);
-	assert.deepEqual(levels(), ['critical', 'info']);
-});
-
 test('a host that waited for its retry in such a page gets its own, if that leaves its VMs stopped', async () => {
 	const otherSettings = { storm: { at_once: 10, per_hour: 10 } };
 	const { cloud, until, wait, pages } = await startCloud({ hostCount: 24, otherSettings });

@@ -8,6 +8,7 @@ import {
 	allClearsOf,
 	assertNames,
 	failWithoutRoom,
+	ownPagesOf,
 	pagesOf,
 	readGuests,
 	untilAllClear,
@@ -76,9 +77,7 @@ export function testFailedEvacuations(
 		await untilFirstAttemptFailed(lab);
 		await lab.setRoom(['s2']);
 		await untilAllClear(lab);
-		// The page about another story's host names those whose retry is still to come.
-		const pages = pagesOf(lab).filter(({ text }) => !/yet to retry [^.]*\bn2\b/.test(text));
-		assert.deepEqual([await readGuests(lab), pages], [['s2', 's2', ''], []]);
+		assert.deepEqual([await readGuests(lab), ownPagesOf(lab)], [['s2', 's2', ''], []]);
 	});
 
 	test('a rebuild whose destination is proven off is repeated without a person having to look', async () => {

@@ -5,6 +5,7 @@
  * days later. So such an alarm leaves a record in the queue, which is never sent.
  */
 
+import { mayStopMovedVm } from '#core/model/vm-list.ts';
 import { eventMessages } from '../../messages/events.ts';
 import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
 import { isAboutOldCopies } from '../../model/finding-traits.ts';
@@ -63,7 +64,8 @@ function allClearOf(
 	if (isAboutArrivals(record) && summary.isInMaintenance) return null;
 	// No `host-recovered` has followed: it came before the alarm, or the VMs were deleted or migrated. A host
 	// with old copies may only be cut off again.
-	const hasNoVms = summary.isFailed && summary.isEmpty && !summary.hasAlarm;
+	const hasNoVms =
+		summary.isFailed && summary.isEmpty && !summary.hasAlarm && !mayStopMovedVm(summary.vms, now);
 	const isOver = progress === 'evacuated' || (hasNoVms && record.level === 'critical');
 	if (hasLapsed && isOver && !isAboutOldCopies(code))
 		return { ...back, kind: 'host-recovered', ...eventMessages.hostIsEmpty(host) };

@@ -22,7 +22,7 @@ import {
 import { timersMs } from '#core/model/timers.ts';
 import { mayStopMovedVm, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { missingNetworksOf, type World } from '#core/model/world.ts';
-import { haveVmsMoved, mayBeStoppedAgain, recordedStageOf } from '#core/vms/decide/stage.ts';
+import { haveVmsMoved, mustAwaitMasakarisStop, recordedStageOf } from '#core/vms/decide/stage.ts';
 import { eventMessages } from '../../messages/events.ts';
 import { unservedVmsText } from '../../messages/lost-network.ts';
 import { reworded, sentences } from '../../messages/parts.ts';
@@ -59,7 +59,7 @@ function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): Even
 	const list = vmListOf(host, stored);
 	// The incident's count can be ahead of the list, which alone shows whether Masakari may stop a VM again.
 	if ((!vms || (list?.at ?? 0) <= opened_at) && mayHaveDownVms(host, stored)) return [];
-	if (mayBeStoppedAgain(host, stage, world)) return [];
+	if (mustAwaitMasakarisStop(host, stage, world)) return [];
 	const found = finding('host-reported', levels.warning, { name, uuid, status: 'finished', vms });
 	const recovery = withRefences(host, incident, stored);
 	const isUnrecorded = !!list && list.at <= opened_at && movedVmsOf(list).length > 0 && !list.moves;

@@ -13,7 +13,7 @@ import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { downVmsOf, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { type HostFacts, pausesInForce, type World } from '#core/model/world.ts';
 import { isEmptyHost } from '#core/vms/decide/empty-hosts.ts';
-import { isReported, mayBeStoppedAgain, stageOf } from '#core/vms/decide/stage.ts';
+import { isReported, mustAwaitMasakarisStop, stageOf } from '#core/vms/decide/stage.ts';
 import type { UnreturnedHost } from '../../messages/rack-news.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
 import { hasFailedRepeatedly } from '../../report/findings/hosts/flapping.ts';
@@ -25,8 +25,8 @@ import { recoveryFailureCodes } from './recovery-triggers.ts';
 
 /**
  * What became of a host. `returning`: it is back, but not for long enough. `unsettled`: its evacuation is
- * running, or its VMs need an operator. `excluded`: it is down in a maintenance, or its VMs are down and
- * acknowledged or unprotected. `removed`: it is no longer monitored.
+ * running, Masakari may still stop a moved VM, or its VMs need an operator. `excluded`: it is down in a
+ * maintenance, or its VMs are down and acknowledged or unprotected. `removed`: it is no longer monitored.
  */
 export type HostProgress =
 	'failed' | 'returning' | 'unsettled' | 'back' | 'evacuated' | 'excluded' | 'removed';
@@ -98,10 +98,10 @@ function progressOfOutage(facts: HostFacts, hasVmAlert: boolean, plan: Plan): Ho
 	if (stage && isReported(stage) && !isFencingAnnounced(host, plan)) {
 		const list = vmListOf(host, world.stored);
 		if (verdict === 'none' || hasVmAlert || strayGuestsOf(list).length > 0) return 'unsettled';
+		if (mustAwaitMasakarisStop(host, stage, world)) return 'unsettled';
 		if (stage.reason === 'unprotected-left') return 'excluded';
 		const isFinal = stage.kind === 'evacuated' || stage.reason === 'failed';
 		if (!isFinal || mayHaveHarmedVms(host, world.stored)) return 'unsettled';
-		if (mayBeStoppedAgain(host, stage, world)) return 'unsettled';
 		return downVmsOf(list).length > 0 ? 'excluded' : 'evacuated';
 	}
 	if (!incident && verdict === 'none') return null;

@@ -49,7 +49,7 @@ export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): R
 	const toldSince = kind === 'host-recovered' ? at - followUpDelayMs : at;
 	const hasAllClear = last?.level === 'info' && last.at >= toldSince;
 	const hasAlarm = !!last && last.level !== 'info';
-	// The all-clear may have named only some of these hosts. The others still need their news.
+	// Hosts that the all-clear has not named form a rack of their own, so that their news is still sent.
 	return { id: `${kind}:${hosts[0]}:${hasAllClear}`, hosts, hasAlarm, hasAllClear };
 }
 

@@ -89,11 +89,11 @@ export const haveVmsMoved = ({ kind, reason }: Stage): boolean =>
 	kind === 'evacuated' && reason !== 'stayed';
 
 /**
- * Whether an all-clear has to wait, because Masakari may be about to stop a VM that has moved. Only the
- * end of the notification that has moved the VMs rules that out. A VM that another one moves arrives
- * locked, and is watched for a while.
+ * Whether an all-clear has to wait, because Masakari may be about to stop a VM that has moved. If our own
+ * notification has moved the VMs and has ended, its stops are over. But a VM that another notification
+ * moves arrives locked, and is watched for a while.
  */
-export const mayBeStoppedAgain = (host: string, { reason }: Stage, world: Records): boolean =>
+export const mustAwaitMasakarisStop = (host: string, { reason }: Stage, world: Records): boolean =>
 	reason !== 'by-masakari' && mayStopMovedVm(vmListOf(host, world.stored), world.now);
 
 /**
