@@ -23,7 +23,7 @@ interface Row extends Record<(typeof executables)[number], MeasuredRun> {
 	readonly dead: number;
 	/** With fencing, and with 200 recoveries in the history. */
 	readonly isLoaded: boolean;
-	/** A cycle that starts a fence agent for each held host. The first also parses the fencing file. */
+	/** A cycle that starts a fence agent for each held host. */
 	readonly bmcCycle?: MeasuredRun | undefined;
 }
 
