@@ -1,4 +1,4 @@
-/** No kind of all-clear is sent while Masakari may still stop a VM that it has moved. */
+/** The end of a group's page, or of one that was put off, waits while Masakari may still stop a moved VM. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
