@@ -75,13 +75,9 @@ export const fileShapes = (): string[] =>
 	]);
 
 /** Returns the digests of these configuration files, by file name. */
-export async function readDigests(
-	dir: string,
-	files: readonly string[],
-	transform?: (value: unknown) => unknown,
-) {
+export async function readDigests(dir: string, files: readonly string[]) {
 	const digestOf = async (file: string) =>
-		[file, (await loadConfig(join(dir, file), transform)).digest] as const;
+		[file, (await loadConfig(join(dir, file))).digest] as const;
 	return Object.fromEntries(await Promise.all(files.map(digestOf)));
 }
 
