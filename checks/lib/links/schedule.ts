@@ -94,7 +94,10 @@ export function reportedHosts(reports: readonly NetworkReport[], now: number): s
 	return [...weights].sort(([a, x], [b, y]) => y - x || (a < b ? -1 : 1)).map(([host]) => host);
 }
 
-/** Returns the links of one network to measure in this round. New suspects take turns. */
+/**
+ * Returns the links of one network to measure in this round. New suspects take turns. So do degraded
+ * links beyond `reportedLinks`, whose findings can then disappear and return although the fault remains.
+ */
 export function linksToMeasure(
 	reported: readonly Link[],
 	suspects: readonly Link[],

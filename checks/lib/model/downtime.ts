@@ -8,7 +8,10 @@ import * as shape from '#core/base/shape.ts';
 export const downtimeLimits = {
 	/** A quarter, and the time to report on it. */
 	retentionMs: 100 * 86_400_000,
-	/** Of all records together. Consul's servers keep them in memory, and a command reads them all. */
+	/**
+	 * Of all records together, at about 300 bytes for each VM and outage. Consul's servers keep them in
+	 * memory, and a command reads them all.
+	 */
 	maxBytes: 8_000_000,
 };
 

@@ -59,7 +59,10 @@ export const handlerLimits = {
 		deadlineSeconds: 90,
 		masakariListsMs: 20_000,
 	},
-	/** Its lifetime counts from its first plan, because the lists of a slow Masakari can take minutes. */
+	/**
+	 * Its lifetime counts from its first plan, because the lists of a slow Masakari can take minutes.
+	 * If they take more than about eight, no time is left for a notification.
+	 */
 	patientCycles: {
 		lifetimeSeconds: 240,
 		requestStartSeconds: 540,

@@ -5,7 +5,6 @@
 
 import { plainText } from '#cli/cli/output.ts';
 import { dispatch } from '#cli/main.ts';
-import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
 import { openContext } from '#cli/simulator/context.ts';
@@ -14,8 +13,6 @@ import { Programs } from '#cli/simulator/programs.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { defaultLimits } from '#core/model/time-limits.ts';
 import type { Notification } from '#core/protocol/masakari.ts';
-import { decodeValue } from '#core/schema/kv/entry.ts';
-import { statusFolder } from '#core/schema/kv/report-keys.ts';
 import { codeBlock } from './markdown.ts';
 import { minimalConfig } from './settings.ts';
 
@@ -33,7 +30,6 @@ const commandSeconds = 5;
 /** Returns a cloud in which these hosts have lost all networks. */
 async function cloudAfterFailure(failed: readonly string[]) {
 	const cloud = new Cloud(seed, hosts, settings, controllers);
-	cloud.scheduler.publishesReports = true;
 	const notifications: Notification[] = [];
 	cloud.observerOf = () => ({
 		posted: (body) => {
@@ -59,13 +55,6 @@ async function cloudAfterOutages() {
 	cloud.machine('compute-1').fail('off', 600, 900);
 	await cloud.time.runUntil(1000);
 	return cloud;
-}
-
-/** Returns the command line that reads a host's status key, and its output. */
-function statusKeyTranscript({ kv }: Cloud, host: string): string {
-	const entry = kv.read(statusFolder + host);
-	if (!entry) throw new Error(`${host} has no status key`);
-	return `$ consul kv get hostmonitor/${entry.Key}\n${decodeValue(entry)}`;
 }
 
 /** Runs `hostmonitor ARGV` on the first controller. Returns the command line and its output. */
@@ -98,10 +87,10 @@ const consoleBlock = async (cloud: Cloud, argv: readonly string[]): Promise<stri
 	codeBlock('console', await transcript(cloud, argv));
 
 /**
- * Shows `vms` and `restart-vms` in a cloud where one host has lost its power and Masakari its
+ * Shows `vms` in a cloud where one host has lost its power and Masakari its
  * recovery, and another has crashed and booted within its grace period.
  */
-async function vmExamples(): Promise<Record<string, string>> {
+async function vmsExample(): Promise<string> {
 	const cloud = new Cloud(seed, hosts, settings, controllers);
 	const { time, nova, engine } = cloud;
 	const programs = new Programs(cloud);
@@ -111,38 +100,21 @@ async function vmExamples(): Promise<Record<string, string>> {
 	time.at(operatorAt, () => engine.restart());
 	cloud.machine('compute-2').fail('hung', 1000, 1025);
 	await time.runUntil(1200);
-	const block = async (name: string, command: typeof vms, ...argv: string[]) => {
-		const [{ text }] = await Promise.all([
-			programs.runCommand('control-1', command, argv),
-			time.runUntil(time.seconds + 60),
-		]);
-		return codeBlock('console', `$ hostmonitor ${[name, ...argv].join(' ')}\n${text}`);
-	};
-	return {
-		vms: await block('vms', vms),
-		'restart-vms': await block('restart-vms', restartVms, '--all'),
-	};
+	const [{ text }] = await Promise.all([
+		programs.runCommand('control-1', vms, []),
+		time.runUntil(time.seconds + 60),
+	]);
+	return codeBlock('console', `$ hostmonitor vms\n${text}`);
 }
 
 async function renderExamples(): Promise<Record<string, string>> {
-	const pair = hosts.slice(0, 2);
 	const { cloud: healthy } = await cloudAfterFailure([]);
-	const { cloud: withoutPower } = await cloudAfterFailure(pair);
 	const { notifications } = await cloudAfterFailure(['compute-1']);
 	const afterOutages = await cloudAfterOutages();
-	const statusKey = statusKeyTranscript(withoutPower, 'compute-1');
 	return {
-		...(await vmExamples()),
+		vms: await vmsExample(),
 		notification: codeBlock('json', JSON.stringify(notifications[0], null, 2)),
-		'explain-held': await consoleBlock(withoutPower, ['explain', 'compute-1']),
-		history: await consoleBlock(afterOutages, ['history']),
 		'history-vms': await consoleBlock(afterOutages, ['history', '--vms']),
-		hosts: await consoleBlock(withoutPower, ['hosts']),
-		'status-and-key': codeBlock(
-			'console',
-			`${await transcript(withoutPower, ['status'])}\n\n${statusKey}`,
-		),
-		'status-healthy': await consoleBlock(healthy, ['status']),
 		maintenance: await consoleBlock(healthy, [
 			'maintenance',
 			'compute-3',

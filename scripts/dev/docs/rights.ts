@@ -35,7 +35,8 @@ const serviceNames: Readonly<Record<Service, string>> = {
 const findingHosts = "Finding each host's failover segment";
 const followingNotifications = 'Following a recovery';
 const forecast = 'The capacity forecast';
-const actionLog = 'Reading who has stopped a VM, and why an evacuation has failed';
+const actionLog =
+	'Reading who has stopped a VM, and why an evacuation has failed. The latter needs Nova 21 (Ussuri)';
 const withActionsOnVms = 'Only with `start_vms: auto` or `evacuate_vms: auto`';
 
 /** Neighbouring calls with the same purpose share a row. */

@@ -5,6 +5,9 @@
  * The crash kernel announces itself by UDP with `fence_kdump_send`, and `kdump-listener.ts` stores
  * the message in KV. Anyone can forge such a message, so it counts only while nothing shows that
  * the host's normal kernel is still running.
+ *
+ * Without a quorum no message can be stored. So a host that is writing its dump may be powered off
+ * as soon as the quorum is back.
  */
 
 import { parseAddress } from '../../model/address.ts';

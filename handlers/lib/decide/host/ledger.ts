@@ -234,7 +234,8 @@ function failedEntry(last: LedgerEntry, facts: HostFacts, world: World): LedgerE
 		: (last.has_heartbeats || shouldBeSilent(facts, world)) &&
 			hasRecentHeartbeat(facts.host, world);
 	// The host was running for as long as it sent heartbeats. When they end, it has really stopped,
-	// and the outage gets a second date.
+	// and the outage gets a second date. That comes when Nova marks the host as down, by default a
+	// minute after its crash, so a host that fails around then is held as if both had failed together.
 	const hasFallenSilent = last.has_heartbeats && !hasHeartbeats;
 	const outages = isNew
 		? [...earlierOutages(last, world), ...datesOfNewOutage(kind, last, facts, world)]

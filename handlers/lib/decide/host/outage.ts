@@ -27,6 +27,10 @@ export const signOfLifeFactor = 4;
  * Returns how long a host with this health on each network must stay failed before it is recovered.
  * For a host that is up nowhere, that is the setting `grace_period`, else `confirm` if the operator
  * has set it, else the default `timers.unreachableGrace`.
+ *
+ * Only monitored networks that a controller can query count. So a host that loses the last of those
+ * looks as if it had crashed, and gets the shorter period. If the management network is not monitored,
+ * such a host may still send heartbeats, and Nova then evacuates it only after a power-off.
  */
 export function gracePeriodMs(vector: Vector, settings: Settings): number {
 	const { confirmMs, unreachableGraceMs = confirmMs } = settings;

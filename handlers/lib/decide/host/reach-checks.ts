@@ -7,6 +7,9 @@
  *
  * A lost link can take 13 s to show in the reach checks. If it fails just after another host's crash, that
  * may be too late for the two failures to count as simultaneous, so the crashed host may not be held.
+ *
+ * If an agent cannot write to the catalog, as with an expired certificate, its checks keep their last status.
+ * The host then goes on seeming to reach its networks, and is not evacuated until it is down on all of them.
  */
 
 import type { UptimeSeconds } from '../../base/time.ts';

@@ -12,7 +12,8 @@ import { isLongSilent } from './heartbeats.ts';
 
 /**
  * The value is rewritten with each heartbeat, so it has to stay small. This many records fit into
- * it, however long the names of the hosts are.
+ * it, however long the names of the hosts are. A host without a record depends on what Nova says in
+ * each cycle, so `storm.recover_after` ends its hold only if Nova answers within a cycle's 3 s.
  */
 export const maxHostsWithHeartbeats = 250;
 

@@ -7,6 +7,8 @@
  *
  * Records without a note count as the present service's. That costs a false alert if the host was
  * reinstalled before any controller saw them. Any other guess could hide two writers.
+ *
+ * Without fencing, only these records show old copies, so `vms-run-twice` comes only while Nova answers.
  */
 
 import type { EpochMs } from '../../base/time.ts';

@@ -52,6 +52,7 @@ export function recordedStageOf(host: string, incident: Incident, world: Records
 		return { kind: state, reason: fencing?.failures ? 'unconfirmed' : 'under-way' };
 	if (state === 'notifying') return { kind: state, reason: 'under-way' };
 	if (vms?.stayed && vms.running === vms.total) return { kind: 'evacuated', reason: 'stayed' };
+	// From release 15, Masakari says `failed` if only its retry has moved the VMs. That is its success.
 	if (hasMovedAllVms(incident)) {
 		const isLater = masakari_status !== 'finished' && (vms?.last_at ?? 0) > status_at;
 		return { kind: 'evacuated', reason: isLater ? 'after-failure' : 'by-masakari' };

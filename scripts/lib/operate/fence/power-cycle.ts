@@ -1,6 +1,9 @@
 /**
  * The steps of `hostmonitor fence --test`: powers a host off as a recovery does, watches which
  * hosts go down, powers it on, and waits for its return. Each step is timed.
+ *
+ * If another host fails meanwhile, a wrong entry in fencing.yaml may have powered it off. So the command
+ * puts that host into maintenance, and even after a real failure it is not evacuated until the operator acts.
  */
 
 import { HostmonitorError } from '#core/base/errors.ts';

@@ -229,6 +229,11 @@ export const vms = defineCommand({
 			'nothing. If Nova does not answer, it shows the stored list, and says so.',
 		],
 		[
+			'A VM is `left` on its failed host, `stopped` (which includes ERROR), `moving` to another',
+			'host, or `starting`. It is `unknown` if Nova cannot tell whether it runs, as just after its',
+			"host's return.",
+		],
+		[
 			'As with `status`, the exit code is 0 even if VMs are down. If the command cannot parse',
 			"a list in Consul's KV store, it names that list on stderr, and exits with 65.",
 		],
