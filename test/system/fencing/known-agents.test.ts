@@ -11,6 +11,9 @@ import { agentModulePath, fencingToolsDir } from '#test/support/fence/bmc.ts';
 const folder = join(fencingToolsDir, 'usr/sbin');
 const installed = readdirSync(folder).filter((name) => name.startsWith('fence_'));
 
+/** Newer than fence-agents 4.12, so their rows rest on their source unless they are installed. */
+const newer = ['fence_eaton_ssh', 'fence_shelly_gen2'];
+
 /** Two are no Python, and two need a SOAP library that is not unpacked. */
 const withoutMetadata = ['fence_ack_manual', 'fence_kdump', 'fence_ovh', 'fence_vmware_soap'];
 
@@ -26,8 +29,8 @@ for path in sys.argv[1:]:
     print('\\0', flush=True)
 `;
 
-test('the table has exactly the installed agents', () => {
-	assert.deepEqual([...knownAgents.keys()].sort(), installed.toSorted());
+test('the table has exactly the installed agents, and the newer ones', () => {
+	assert.deepEqual([...knownAgents.keys()].sort(), [...new Set([...installed, ...newer])].sort());
 });
 
 test('each agent has the options that the table names, and requires no other selector', async () => {

@@ -1,6 +1,6 @@
 /**
- * The agents of fence-agents 4.12, from their metadata and source: which options select the host,
- * whether `off` can be a guess, and where secrets go. `test/system/fencing/known-agents.test.ts` compares it with the metadata.
+ * The agents of fence-agents 4.12 and two later ones, from their metadata and source: which options select
+ * the host, whether `off` can be a guess, and where secrets go. `test/system/fencing/known-agents.test.ts` compares it with the metadata.
  */
 
 import { basename } from 'node:path';
@@ -36,6 +36,7 @@ const rows: readonly (readonly [agents: string, selectors: string, guess?: Guess
 	['apc lindypdu', 'ip plug switch?'],
 	['apc_snmp cdu cyberpower_ssh eaton_snmp emerson eps ipdu netio powerman raritan', 'ip plug'],
 	['raritan_px3 tripplite_snmp wti hds_cb ibmblade ilo_moonshot intelmodular', 'ip plug'],
+	['eaton_ssh shelly_gen2', 'ip plug'],
 	['bladecenter hpblade', 'ip plug', withMissingAsOff],
 	['cisco_ucs', 'ip plug suborg?', withMissingAsOff],
 	// Hypervisors and clouds
