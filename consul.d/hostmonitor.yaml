@@ -49,7 +49,8 @@ mode: observe
 
 # Several hosts that fail at the same time look like a switch failure, and are not evacuated.
 # at_once: how many hosts may fail together and still be evacuated.
-# per_hour: how many hosts may be evacuated within an hour.
+# per_hour: how many hosts may be evacuated within an hour. With fencing.mode: verify, a host
+# whose BMC says "off" does not count.
 # storm: { at_once: 1, per_hour: 2 }
 
 # For the checklist: what you have seen in nova-api's nova.conf. See docs/checklist.md.

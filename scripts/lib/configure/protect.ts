@@ -319,8 +319,7 @@ const options = {
 	},
 	renew: {
 		help: [
-			'with --keys: replace a credential that lacks a right. An old one may lack the rights',
-			'to read why an evacuation has failed and who has stopped a VM, and one with the role',
+			'with --keys: replace a credential that lacks a right. One with the role',
 			'hostmonitor cannot act on VMs',
 		],
 	},

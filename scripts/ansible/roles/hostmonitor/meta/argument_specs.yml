@@ -97,8 +97,7 @@ argument_specs:
         type: str
       hostmonitor_renew_credential:
         description: Set it to C(true) to replace an OpenStack credential that lacks a right. A credential with the dedicated
-          role C(hostmonitor) cannot act on VMs, as C(start_vms) and C(evacuate_vms) must. An old one may also lack the
-          rights to read why an evacuation has failed, and who has stopped a VM.
+          role C(hostmonitor) cannot act on VMs, as C(start_vms) and C(evacuate_vms) must.
         type: bool
         default: false
       hostmonitor_segment:
