@@ -15,23 +15,34 @@ export function deleteQueuesText(names: readonly string[]): string {
 export const keptQueueStep = (which: 'it' | 'each host'): string =>
 	`before ${which} boots, delete its queue in RabbitMQ: see docs/openstack-settings.md#delete-a-queue-by-hand.`;
 
+const keptQueueOutlook =
+	'A host that fails would keep its queue, and at its boot could start a VM that runs elsewhere.';
+
 export const queueMessages = {
 	'queues-unseen': ({ names, error }) => ({
 		summary: error
 			? 'hostmonitor cannot list the queues in RabbitMQ'
 			: `hostmonitor cannot see the queues of ${countText(names.length, 'host')} in RabbitMQ`,
 		...(!error && { evidence: `Hosts: ${nameListText(names)}` }),
-		outlook:
-			'A host that fails would keep its queue, and at its boot could start a VM that runs elsewhere.',
+		outlook: keptQueueOutlook,
 		next: error
 			? "check RabbitMQ's management API, and the section rabbitmq."
 			: "run the playbook again, or give hostmonitor's user its permissions in those hosts' virtual host.",
 	}),
-	'queues-undeleted': ({ names, error }) => ({
-		summary: `hostmonitor cannot delete the queues of ${countText(names.length, 'failed host')} in RabbitMQ`,
-		evidence: `Hosts: ${nameListText(names)}. Cause: ${error}`,
-		outlook:
-			'If such a host boots, it can start a VM that runs elsewhere. hostmonitor tries again every minute.',
-		next: `keep them off until this ends. Or ${deleteQueuesText(names)}`,
-	}),
+	// Without names, it is about the test queue of `validate --online`.
+	'queues-undeleted': ({ names, error }) =>
+		names.length === 0
+			? {
+					summary: 'hostmonitor cannot create and delete a test queue in RabbitMQ',
+					evidence: `Cause: ${error}`,
+					outlook: keptQueueOutlook,
+					next: "check the user's permission configure, and any proxy in front of RabbitMQ.",
+				}
+			: {
+					summary: `hostmonitor cannot delete the queues of ${countText(names.length, 'failed host')} in RabbitMQ`,
+					evidence: `Hosts: ${nameListText(names)}. Cause: ${error}`,
+					outlook:
+						'If such a host boots, it can start a VM that runs elsewhere. hostmonitor tries again every minute.',
+					next: `keep them off until this ends. Or ${deleteQueuesText(names)}`,
+				},
 } satisfies Partial<Templates<OpenStackFindingFacts>>;

@@ -1,7 +1,9 @@
-/** The test of `validate --online` for the login in RabbitMQ. It deletes nothing. */
+/** The test of `validate --online` for the login in RabbitMQ. It deletes only a test queue of its own. */
 
+import { levels } from '#checks/model/finding.ts';
+import { finding } from '#checks/report/findings/findings.ts';
 import { queueFindings } from '#checks/report/findings/vms/queue-findings.ts';
-import { openRabbitmq } from '#core/io/rabbitmq/rabbitmq-client.ts';
+import { openRabbitmq, testQueueDeletion } from '#core/io/rabbitmq/rabbitmq-client.ts';
 import { countText } from '#core/messages/text.ts';
 import type { NetworkReadings } from '#core/model/health.ts';
 import { rekeyByHost } from '#core/model/host-match.ts';
@@ -32,8 +34,12 @@ export async function checkQueues(
 	);
 	const byHost = rekeyByHost(new Map(services.map((one) => [hostIdOf(one.host), one])), up);
 	const unseen = hostsWithUnseenQueues(listed.names, byHost, (host) => up.has(host));
+	const error = await testQueueDeletion(rabbitmq, signal);
 	return {
 		passed: [`RabbitMQ: reachable, the queues of ${countText(listed.names.size, 'host')}`],
-		findings: queueFindings({ listError: null, unseen, undeleted }),
+		findings: [
+			...queueFindings({ listError: null, unseen, undeleted }),
+			...(error ? [finding('queues-undeleted', levels.warning, { names: [], error })] : []),
+		],
 	};
 }

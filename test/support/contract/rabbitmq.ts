@@ -8,7 +8,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { openRabbitmq } from '#core/io/rabbitmq/rabbitmq-client.ts';
+import { openRabbitmq, testQueueDeletion } from '#core/io/rabbitmq/rabbitmq-client.ts';
+import { type ProxyRule, startHttpProxy } from '../servers/http-proxy.ts';
 
 /** A broker with the user `hostmonitor`, who has the manual's permissions in the virtual host `/`. */
 export interface RabbitmqUnderTest {
@@ -19,6 +20,8 @@ export interface RabbitmqUnderTest {
 	addVhost(vhost: string): Promise<void>;
 	grant(vhost: string): Promise<void>;
 	revoke(vhost: string): Promise<void>;
+	/** Sets the user's tag, and its permission `configure` in the virtual host `/`. */
+	setUser(tag: string, configure: string): Promise<void>;
 	declareQueue(vhost: string, queue: string): Promise<void>;
 	/** Returns the names of the queues, as the administrator sees them. */
 	readQueues(vhost: string): Promise<readonly string[]>;
@@ -29,6 +32,7 @@ export interface RabbitmqUnderTest {
 const username = 'hostmonitor';
 /** Those of kolla-ansible, and one of openstack-ansible. */
 const cells = ['/', 'nova_cell1', '/nova'];
+const manualsPermission = '^compute(-alt)?\\.';
 const otherCloud = 'other-cloud';
 
 export function describeRabbitmqContract(
@@ -49,12 +53,14 @@ export function describeRabbitmqContract(
 			await broker.close();
 		});
 
-		function openClient({ password = broker.password, url = broker.url } = {}) {
+		const { signal } = new AbortController();
+		function accessWith({ password = broker.password, url = broker.url } = {}) {
 			const passwordFile = join(dir, 'password');
 			writeFileSync(passwordFile, `${password}\n`, { mode: 0o600 });
-			const access = { urls: [url], username, passwordFile, tls: {} };
-			return openRabbitmq(access, new AbortController().signal);
+			return { urls: [url], username, passwordFile, tls: {} };
 		}
+		const openClient = (changes = {}) => openRabbitmq(accessWith(changes), signal);
+		const testDeletion = (changes = {}) => testQueueDeletion(accessWith(changes), signal);
 		async function readHosts(): Promise<string[]> {
 			const listed = await openClient().readQueueHosts();
 			return listed.ok ? [...listed.names].sort() : assert.fail(listed.error);
@@ -104,6 +110,70 @@ export function describeRabbitmqContract(
 			assert.ok(await hasQueue(otherCloud, 'compute.c1'));
 			assert.ok(!(await readHosts()).includes('c1'));
 		});
+
+		test('the test of a deletion passes, and leaves the queues as they were', async () => {
+			const readAll = async () => (await Promise.all(cells.map(broker.readQueues))).flat().sort();
+			const before = await readAll();
+			assert.equal(await testDeletion(), null);
+			assert.deepEqual(await readAll(), before);
+		});
+
+		test('a login that may list but not delete fails the test, and a deletion', async (t) => {
+			t.after(() => broker.setUser('management', manualsPermission));
+			await broker.setUser('management', '^nova');
+			assert.match((await testDeletion()) ?? '', /HTTP 401/);
+			assert.match((await openClient().deleteQueues(['a1'])).get('a1') ?? '', /HTTP 401/);
+		});
+
+		test('the tag monitoring shows foreign virtual hosts, whose refusals are no errors', async (t) => {
+			t.after(() => broker.setUser('management', manualsPermission));
+			await broker.setUser('monitoring', manualsPermission);
+			await broker.declareQueue('/nova', 'compute.f1');
+			assert.deepEqual(await openClient().deleteQueues(['f1']), new Map());
+			assert.ok(!(await hasQueue('/nova', 'compute.f1')));
+			assert.equal(await testDeletion(), null);
+		});
+
+		const page = (status: number) => ({ status, raw: '<html>Sign in</html>' });
+		const forDeletion =
+			(answer: ReturnType<ProxyRule>): ProxyRule =>
+			(method, path) =>
+				method === 'DELETE' ? answer : path;
+		const forList =
+			(list: string, answer: ReturnType<ProxyRule>): ProxyRule =>
+			(method, path) =>
+				path.startsWith(`/api/${list}?`) ? answer : method === 'DELETE' ? page(404) : path;
+		const faultyProxies: readonly (readonly [string, ProxyRule, RegExp])[] = [
+			// As nginx does if `proxy_pass` has a path.
+			['decodes %2F', (_, path) => path.replaceAll('%2Fnova', 'nova'), /still listed/],
+			['answers a deletion with 404', forDeletion(page(404)), /still listed/],
+			['answers a deletion with 204', forDeletion({ status: 204 }), /still listed/],
+			['answers a deletion with a page', forDeletion(page(200)), /HTTP 200/],
+			['redirects a deletion', forDeletion(page(302)), /HTTP 302/],
+			['shows no virtual host', forList('vhosts', { json: [] }), /no virtual host/],
+			[
+				'shows only another virtual host',
+				forList('vhosts', { json: [{ name: '/' }] }),
+				/still listed/,
+			],
+		];
+		const faultyLists: typeof faultyProxies = [
+			['shows no queue', forList('queues', { json: [] }), /sees no queue/],
+			['answers the list with 404', forList('queues', page(404)), /HTTP 404/],
+			['answers the list with a page', forList('queues', page(200)), /expected a JSON/],
+		];
+		for (const row of [...faultyProxies, ...faultyLists]) {
+			const [what, rule, error] = row;
+			test(`a queue does not count as deleted behind a proxy that ${what}`, async (t) => {
+				const { url, close } = await startHttpProxy(broker.url, rule);
+				t.after(close);
+				await broker.declareQueue('/nova', 'compute.g1');
+				assert.match((await openClient({ url }).deleteQueues(['g1'])).get('g1') ?? '', error);
+				assert.ok(await hasQueue('/nova', 'compute.g1'));
+				// Before a host fails, the list shows the faults of the lists, and the test all others.
+				if (faultyProxies.includes(row)) assert.notEqual(await testDeletion({ url }), null);
+			});
+		}
 
 		test('a login without any virtual host sees no host, and its deletion fails', async (t) => {
 			t.after(async () => {

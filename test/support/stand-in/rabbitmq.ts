@@ -16,10 +16,9 @@ export interface RabbitmqStandIn extends HttpServer {
 	readonly queues: Map<string, Set<string>>;
 	/** The virtual hosts in which the user has the manual's permissions. At first that is `/`. */
 	readonly granted: Set<string>;
+	/** With the tag `monitoring`, the user is shown all virtual hosts. `configure` is its permission in the granted ones. */
+	readonly user: { tag: string; configure: RegExp };
 }
-
-/** The permission `configure`. Those to read and to write match nothing. */
-const configurable = /^compute(-alt)?\./;
 
 const refused: ApiResponse = {
 	status: 401,
@@ -35,20 +34,33 @@ export async function startRabbitmq(
 ): Promise<RabbitmqStandIn> {
 	const queues = new Map([['/', new Set<string>()]]);
 	const granted = new Set(['/']);
+	const user = { tag: 'management', configure: /^compute(-alt)?\./ };
 	const named = (names: Iterable<string>) => ({ json: [...names].map((name) => ({ name })) });
 
 	function deleteQueue(vhost = '', queue = ''): ApiResponse {
 		if (!queues.has(vhost)) return notFound;
 		if (!granted.has(vhost)) return refused;
 		if (!queues.get(vhost)?.has(queue)) return notFound;
-		if (!configurable.test(queue)) return refused;
+		if (!user.configure.test(queue)) return refused;
 		queues.get(vhost)?.delete(queue);
 		return { status: 204 };
 	}
 
+	function declareQueue(vhost = '', queue = ''): ApiResponse {
+		if (!queues.has(vhost)) return notFound;
+		if (!granted.has(vhost) || !user.configure.test(queue)) return refused;
+		queues.get(vhost)?.add(queue);
+		return { status: 201 };
+	}
+
 	const routes: Readonly<Record<string, (...names: string[]) => ApiResponse>> = {
-		'GET /api/vhosts': () => named(granted),
-		'GET /api/queues': () => named([...granted].flatMap((vhost) => [...(queues.get(vhost) ?? [])])),
+		'GET /api/vhosts': () => named(user.tag === 'monitoring' ? queues.keys() : granted),
+		'GET /api/queues': () => ({
+			json: [...granted].flatMap((vhost) =>
+				[...(queues.get(vhost) ?? [])].map((name) => ({ name, vhost })),
+			),
+		}),
+		'PUT /api/queues/*/*': declareQueue,
 		'DELETE /api/queues/*/*': deleteQueue,
 		'POST /api/queues/*/*/get': () => refused,
 		'POST /api/exchanges/*/*/publish': () => ({
@@ -65,5 +77,5 @@ export async function startRabbitmq(
 		return found.route(...found.ids.map(decodeURIComponent));
 	}
 
-	return { ...(await startHttpServer(address, port, handle)), queues, granted };
+	return { ...(await startHttpServer(address, port, handle)), queues, granted, user };
 }

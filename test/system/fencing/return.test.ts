@@ -30,7 +30,7 @@ test('return --power-on brings a rack back, also after Ctrl-C and beside a host 
 	writeFencingFile(file, Object.fromEntries([...bmcs].map(([name, bmc]) => [name, bmc.options])));
 	const rabbitmq = await startRabbitmq({ username: 'hostmonitor', password: 'secret' });
 	const queues = new Set(Object.keys(vmsByHost).map((name) => `compute.${name}`));
-	rabbitmq.queues.set('/', queues);
+	rabbitmq.queues.set('/', queues.add('conductor'));
 	const passwordFile = join(dir, 'rabbitmq.password');
 	writeFileSync(passwordFile, 'secret', { mode: 0o600 });
 	const settings = {

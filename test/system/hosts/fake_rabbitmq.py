@@ -1,8 +1,8 @@
 """Stands in for RabbitMQ's users: `rabbitmqctl`, with the output and the exit codes of 3.10, and the management API.
 
 Usage: STATE rabbitmqctl ARGUMENT..., or STATE serve ADDRESS PORT, which prints its port.
-STATE is a JSON file with the `queues` of each virtual host, and the `users`. A deleted queue is added to STATE.deleted,
-and is still listed, as if its host had declared it again.
+STATE is a JSON file with the `queues` of each virtual host, and the `users`. A deleted queue is added to STATE.deleted.
+The next list lacks it, and later ones have it, as if its host had declared it again.
 """
 
 import base64
@@ -69,13 +69,18 @@ def rabbitmqctl(command: str, *arguments: str) -> None:
         change(state, command, list(arguments))
 
 
+# The queues that were created through the API, by virtual host, and those that the next list lacks.
+CREATED: set[tuple[str, str]] = set()
+JUST_DELETED: set[str] = set()
+
+
 class Api(http.server.BaseHTTPRequestHandler):
-    def answer(self, status: int, names: list[str]) -> None:
+    def answer(self, status: int, rows: list[dict[str, str]]) -> None:
         self.send_response(status)
         self.send_header("Content-Type", "application/json")
         self.end_headers()
         if status == 200:
-            self.wfile.write(json.dumps([{"name": name} for name in names]).encode())
+            self.wfile.write(json.dumps(rows).encode())
 
     def do_GET(self) -> None:
         state = json.loads(STATE.read_text())
@@ -87,16 +92,29 @@ class Api(http.server.BaseHTTPRequestHandler):
         if not user or user["hash"] != hash_of(password) or "management" not in user["tags"]:
             return self.answer(401, [])
         vhosts = list(user["permissions"])
-        queues = [queue for vhost in vhosts for queue in state["queues"][vhost]]
+        queues = [(vhost, queue) for vhost in vhosts for queue in ["conductor", *state["queues"][vhost]]]
+        if path[1] == "vhosts":
+            return self.answer(200, [{"name": vhost} for vhost in vhosts])
         if self.command == "GET":
-            return self.answer(200, vhosts if path[1] == "vhosts" else queues)
-        if path[3] not in queues:
+            rows = [{"vhost": vhost, "name": name} for vhost, name in [*queues, *CREATED] if name not in JUST_DELETED]
+            JUST_DELETED.clear()
+            return self.answer(200, rows)
+        target = (path[2], path[3])
+        if self.command == "PUT":
+            self.rfile.read(int(self.headers["Content-Length"]))
+            CREATED.add(target)
+            return self.answer(201, [])
+        if target in CREATED:
+            CREATED.remove(target)
+            return self.answer(204, [])
+        if target not in queues:
             return self.answer(404, [])
+        JUST_DELETED.add(path[3])
         with open(f"{STATE}.deleted", "a") as file:
             print(path[3], file=file)
         return self.answer(204, [])
 
-    do_DELETE = do_GET
+    do_DELETE = do_PUT = do_GET
 
 
 if sys.argv[2] == "serve":

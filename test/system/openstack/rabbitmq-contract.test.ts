@@ -54,6 +54,14 @@ describeRabbitmqContract('the real RabbitMQ', async () => {
 		url,
 		password: passwordOf('hostmonitor'),
 		grant: async (vhost) => void (await runOnBroker(site, grantCommand(vhost))),
+		setUser: async (tag, configure) => {
+			await runOnBroker(site, `rabbitmqctl set_user_tags hostmonitor ${tag}`);
+			await callAsAdmin(site, 'PUT', 'permissions/%2F/hostmonitor', {
+				configure,
+				write: '^$',
+				read: '^$',
+			});
+		},
 		revoke: (vhost) =>
 			callAsAdmin(site, 'DELETE', `permissions/${encodeURIComponent(vhost)}/hostmonitor`),
 		whileApiIsDown: (during) => whileApiIsDown(site, during),

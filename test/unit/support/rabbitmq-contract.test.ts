@@ -6,13 +6,15 @@ import { startRabbitmq } from '#test/support/stand-in/rabbitmq.ts';
 describeRabbitmqContract("the stand-in's RabbitMQ", async () => {
 	const password = 'the-right-one';
 	const api = await startRabbitmq({ username: 'hostmonitor', password });
-	const { queues, granted, forcedResponses } = api;
+	const { queues, granted, user, forcedResponses } = api;
 	return {
 		url: api.origin,
 		password,
 		addVhost: async (vhost) => void queues.set(vhost, new Set()),
 		grant: async (vhost) => void granted.add(vhost),
 		revoke: async (vhost) => void granted.delete(vhost),
+		setUser: async (tag, configure) =>
+			void Object.assign(user, { tag, configure: new RegExp(configure) }),
 		declareQueue: async (vhost, queue) => void queues.get(vhost)?.add(queue),
 		readQueues: async (vhost) => [...(queues.get(vhost) ?? [])],
 		// As the load balancer in front of it answers.

@@ -11,3 +11,9 @@ const parseNamedRows = parserOf(
 /** `GET /api/vhosts` and `GET /api/queues` */
 export const parseNames: Parse<string[]> = (value, key) =>
 	parseNamedRows(value, key).map(({ name }) => name);
+
+/** `GET /api/queues`, with the column `vhost` */
+export const parseQueues = parserOf(
+	'rabbitmq-queues',
+	shape.listOf(shape.object({ name: shape.string, vhost: shape.string })),
+);

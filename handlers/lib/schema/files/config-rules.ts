@@ -117,9 +117,12 @@ function* rabbitmqProblems(source: OperatorFile): Generator<Problem> {
 			path: '/rabbitmq',
 			message: "has no url. Set it to the address of RabbitMQ's management API",
 		};
-	if (
-		[url].flat().some((text) => typeof text === 'string' && text !== '' && !parseEndpoint(text))
-	) {
+	const texts = [url].flat().flatMap((text) => (typeof text === 'string' && text) || []);
+	// The second of two joined addresses would pass for the path of the first.
+	if (texts.some((text) => /,|:\/\/.*:\/\//.test(text))) {
+		const message = 'has several addresses in one text. Write a list: [URL, URL]';
+		yield { path: '/rabbitmq/url', message };
+	} else if (texts.some((text) => !parseEndpoint(text))) {
 		const expected =
 			'an http:// or https:// address such as http://10.0.0.10:15672, without user or query';
 		yield { path: '/rabbitmq/url', message: `expected ${expected}` };

@@ -37,8 +37,11 @@ export async function keepQueuesDeleted(
 ): Promise<QueueTrouble & { readonly deleted: readonly string[] }> {
 	const listed = await context.rabbitmq.readQueueHosts();
 	const dead = facts.settings.mode === 'act' ? hostsWithDeadQueues(facts) : [];
-	// The list can fail while one node of RabbitMQ is dead, and a deletion still work.
-	const due = dead.filter((name) => !listed.ok || listed.names.has(name));
+	// A list that has failed or is empty does not show that a queue is gone. The deletion needs the same
+	// lists, so it then usually fails too, and its error names the hosts that must stay off.
+	const due = dead.filter(
+		(name) => !listed.ok || listed.names.size === 0 || listed.names.has(name),
+	);
 	const inTurn = fromRandomStart(maxHostsInOneRun, due, context.clock.random).slice(
 		0,
 		maxHostsInOneRun,
@@ -51,6 +54,8 @@ export async function keepQueuesDeleted(
 				? storedHostsWithUnseenQueues(listed.names, unseenBefore, facts)
 				: null,
 		undeleted,
-		deleted: listed.ok ? inTurn.filter((name) => !undeleted.has(name)) : [],
+		deleted: listed.ok
+			? inTurn.filter((name) => listed.names.has(name) && !undeleted.has(name))
+			: [],
 	};
 }

@@ -8,9 +8,9 @@ export function queuesPoint({ config, findings, cloud }: ChecklistFacts): Point 
 			'a dead host keeps its queue in RabbitMQ, so at its boot it can start a VM that runs elsewhere',
 			'add the section rabbitmq. See docs/openstack-settings.md#rabbitmq',
 		);
-	const unseen = firstOf(findings, 'queues-unseen');
-	if (unseen) return pointOf('open', unseen);
+	const fault = firstOf(findings, 'queues-unseen', 'queues-undeleted');
+	if (fault) return pointOf('open', fault);
 	return cloud?.services.some(({ isUp }) => isUp)
-		? ok("the login in RabbitMQ sees each host's queue, to delete it after a failure")
+		? ok("the login in RabbitMQ sees each host's queue, and has deleted a test queue")
 		: note('the login in RabbitMQ works, but Nova does not show which hosts have a queue');
 }
