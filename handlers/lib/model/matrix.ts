@@ -4,6 +4,7 @@
  */
 
 import type { Health, Vector } from './health.ts';
+import { storageFabrics } from './storage-paths.ts';
 
 /** The action of a row. An empty list in the matrix file is `none`. */
 export type Action = 'recovery' | 'none';
@@ -93,12 +94,16 @@ export const dependsOn = ({ sequence, actions }: Matrix, network: string): boole
 		return column >= 0 && action !== actions[row.split('/').with(column, 'up').join('/')];
 	});
 
-/** The matrix without a `matrix_file`: a host is recovered if and only if `storage` is down. */
+/**
+ * The matrix without a `matrix_file`: a host is recovered if and only if `storage` is down, and
+ * `storage2` too if the cloud has that second fabric. With one fabric left, its VMs keep their disks.
+ */
 export function defaultMatrix(sequence: readonly string[]): Matrix {
-	const storage = sequence.indexOf('storage');
-	const actions = completions(sequence, {}).map((row): [string, Action] => [
-		row,
-		row.split('/')[storage] === 'down' ? 'recovery' : 'none',
-	]);
+	const columns = storageFabrics.map((name) => sequence.indexOf(name)).filter((i) => i >= 0);
+	const actions = completions(sequence, {}).map((row): [string, Action] => {
+		const healths = row.split('/');
+		const hasLostAll = columns.length > 0 && columns.every((i) => healths[i] === 'down');
+		return [row, hasLostAll ? 'recovery' : 'none'];
+	});
 	return { sequence, actions: Object.fromEntries(actions) };
 }

@@ -13,6 +13,8 @@ export interface StoragePaths {
 	readonly dedicated: readonly string[];
 }
 
+export const storageFabrics = ['storage', 'storage2'] as const;
+
 export const singleStoragePath: StoragePaths = { all: ['storage'], dedicated: [] };
 
 /**
@@ -25,10 +27,9 @@ export function storagePathsOf(
 	const names = Object.keys(networks);
 	if (names.every((name) => name === 'tenant' || isManagementName(name)))
 		return { all: [], dedicated: [] };
-	const fabrics = ['storage', 'storage2'];
-	if (!fabrics.every((name) => names.includes(name))) return undefined;
+	if (!storageFabrics.every((name) => names.includes(name))) return undefined;
 	const monitoredAs = (name: string) => networks[name]?.sameAs ?? name;
-	const all = [...new Set(fabrics.map(monitoredAs))];
+	const all = [...new Set(storageFabrics.map(monitoredAs))];
 	return { all, dedicated: all.filter((name) => name !== monitoredAs('tenant')) };
 }
 

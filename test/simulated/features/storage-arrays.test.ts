@@ -24,14 +24,17 @@ describe('storage arrays', () => {
 	after(() => rmSync(dir, { recursive: true }));
 
 	async function startCloud(names: readonly string[]) {
-		const sequence = names.slice(-2).join(', ');
-		const matrix = new RegExp(`sequence: \\[${sequence}\\][^\`]+`);
-		const file = join(dir, `${names.length}.yaml`);
+		const file = join(dir, 'matrix.yaml');
+		const matrix = /sequence: \[management, tenant\][^`]+/;
 		writeFileSync(file, matrix.exec(readRepositoryFile('docs/storage.md'))?.[0] ?? assert.fail());
 		const networks = names.map((name) => [name, { http_addr: `unix:///run/${name}.sock` }]);
 		const { settings } = await loadConfigFor(
 			{ fencing: 'power-off', features: [] },
-			{ networks: Object.fromEntries(networks), matrix_file: file },
+			// Two fabrics need no matrix of their own.
+			{
+				networks: Object.fromEntries(networks),
+				...(names === fibreChannel && { matrix_file: file }),
+			},
 		);
 		const cloud = new Cloud(1, hosts, settings);
 		for (const controller of cloud.controllers) controller.hasWatches = true;
