@@ -220,3 +220,42 @@ test('a repaired host that lacks its tenant network is told as such, and not ret
 	await until(() => events.length > 2);
 	assert.match(events[2]?.text ?? '', /run: hostmonitor return n01/);
 });
+
+const lossesOfQuorum: Readonly<Record<string, (story: Story, at: number) => unknown>> = {
+	'Consul has no quorum': ({ cloud }, at) => {
+		for (const name of ['c2', 'c3']) cloud.networks.cut(name, at, at + 660, ['management']);
+	},
+	'all controllers are off': ({ cloud }, at) => {
+		for (const name of ['c1', 'c2', 'c3']) cloud.machine(name).fail('off', at, at + 660);
+	},
+};
+
+/** The quorum is lost a minute after the maintenance has begun, and n01 hangs a minute later. */
+async function hangsUnobserved(
+	loseQuorum: (story: Story, at: number) => unknown,
+	length: string,
+	waitSeconds = 0,
+) {
+	const story = await startCloud();
+	await story.wait(60);
+	await story.run(maintenance, `n01 --for ${length} --reason firmware`);
+	await story.wait(waitSeconds);
+	loseQuorum(story, story.cloud.time.seconds + 60);
+	story.cloud.machine('n01').fail('hung', story.cloud.time.seconds + 120);
+	await story.wait(1500);
+	return story;
+}
+
+for (const [what, loseQuorum] of Object.entries(lossesOfQuorum))
+	test(`a host that goes down in a maintenance which expires while ${what} stays held (I4)`, async () => {
+		const { cloud, pages } = await hangsUnobserved(loseQuorum, '10m');
+		assert.deepEqual([cloud.masakari.rows, [...cloud.power.poweredOff]], [[], []]);
+		assert.ok(cloud.kv.read('in-repair/n01/'));
+		assert.ok(pages().some(({ host }) => host === 'n01'));
+	});
+
+test('a maintenance whose end was observed does not hold a host that fails later without a quorum', async () => {
+	const loseQuorum = lossesOfQuorum['Consul has no quorum'] ?? assert.fail();
+	const { cloud } = await hangsUnobserved(loseQuorum, '2m', 240);
+	assert.equal(cloud.masakari.rows.length, 1);
+});

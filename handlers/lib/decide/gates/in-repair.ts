@@ -3,13 +3,16 @@
  * annotation `in-repair` records that.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import type { AnnotationValues } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Override } from '../../model/kv.ts';
-import { timers } from '../../model/timers.ts';
-import type { HostState } from '../../model/view.ts';
+import { timers, timersMs } from '../../model/timers.ts';
+import { type HostState, includesBoot } from '../../model/view.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
-import { failedAtMs } from '../host/state.ts';
+import { wallTimeMs } from '../host/ledger-sources.ts';
+import { observationGapsOn } from '../host/observation-gaps.ts';
+import { failedAtMs, lastOutageStart } from '../host/state.ts';
 
 /**
  * Whether a failed host may have been down since before the end of a maintenance that expires by
@@ -28,27 +31,57 @@ export function mayBeInRepairUnder(
 	if (maintenance?.until === undefined) return false;
 	const isAnnotated = stored.annotations['in-repair'][host]?.value.until === maintenance.until;
 	// Gossip detects a failure late, so the host may have gone down up to `detectionSkew` before its
-	// recorded failure. A failure that has no recorded time, as while Consul had no leader, is dated
-	// now.
+	// recorded failure. A failure that has no recorded time is dated now.
 	return (
 		isAnnotated || isInForce(maintenance, (failedAtMs(state) ?? now) - timers.detectionSkew * 1000)
 	);
 }
 
 /**
+ * Returns since when the host may have been down unobserved, or null if its failure was observed. It
+ * was not if this controller has seen it only during or just after a gap on each network that it has
+ * lost. A gap that includes the controller's boot has no known start, and is taken to have lasted a
+ * day: an expired maintenance stays in KV, and must not hold its host after every later power cut.
+ */
+function unobservedSinceMs(
+	{ vector }: HostFacts,
+	state: HostState | undefined,
+	world: World,
+): EpochMs | null {
+	const seenAt = lastOutageStart(state) ?? world.uptime;
+	const starts = Object.keys(vector)
+		.filter((network) => vector[network] !== 'up')
+		.map((network) => {
+			const gap = observationGapsOn(network, world).find(
+				({ began, ended }) => began <= seenAt && seenAt - (ended ?? seenAt) <= timers.stormWindow,
+			);
+			if (gap === undefined) return Infinity;
+			return wallTimeMs(gap.began, world) - (includesBoot(gap) ? timersMs.followAfterReturn : 0);
+		});
+	const since = Math.max(...starts);
+	return Number.isFinite(since) ? since : null;
+}
+
+/**
  * Returns the `in-repair` annotation that has to be written for a host, or null if none is needed.
  * The annotation records that the host was down during its maintenance, which a controller would
  * otherwise forget when it reboots. An unreachable host counts as down while its verdict is
- * undecided, because the verdict may become `recovery` only after the maintenance has ended.
+ * undecided, because the verdict may become `recovery` only after the maintenance has ended. So does
+ * a host whose maintenance has ended while nobody could observe it.
  */
 export function missingRepairAnnotation(
-	{ host, vector, verdict }: HostFacts,
+	facts: HostFacts,
 	state: HostState | undefined,
 	world: World,
 ): AnnotationValues['in-repair'] | null {
-	const { maintenance, annotations } = world.stored;
-	const until = maintenance[host]?.value.until;
+	const { host, vector, verdict } = facts;
+	const maintenance = world.stored.maintenance[host]?.value;
 	const isDown = verdict === 'recovery' || (verdict === 'undecided' && isUpNowhere(vector));
-	if (!isDown || until === undefined || annotations['in-repair'][host]) return null;
-	return mayBeInRepair(host, state, world) ? { version: 1, until } : null;
+	if (!isDown || maintenance?.until === undefined || world.stored.annotations['in-repair'][host])
+		return null;
+	const unobservedSince = unobservedSinceMs(facts, state, world);
+	const hasEndedUnobserved = unobservedSince !== null && isInForce(maintenance, unobservedSince);
+	return hasEndedUnobserved || mayBeInRepair(host, state, world)
+		? { version: 1, until: maintenance.until }
+		: null;
 }
