@@ -12,6 +12,7 @@ import { vectorsOf } from '#core/decide/network/snapshot.ts';
 import type { Nova } from '#core/io/openstack/nova-client.ts';
 import type { ComputeService } from '#core/model/openstack.ts';
 import type { Stored, World } from '#core/model/world.ts';
+import { readAllVms } from '#core/observe/nova.ts';
 
 /** The VMs of so many services are listed at a time. A service that is down gets none, so once is enough. */
 const maxListings = 10;
@@ -22,7 +23,7 @@ const maxHosts = 1000;
 export async function withCurrentServiceNames(
 	world: World,
 	services: readonly ComputeService[],
-	nova: Pick<Nova, 'readVms'> | null,
+	nova: Nova | null,
 ): Promise<Stored> {
 	const { masakari, stored, settings, snapshots } = world;
 	if (!masakari?.ok || services.length === 0 || nova === null) return stored;
@@ -41,7 +42,7 @@ export async function withCurrentServiceNames(
 		found.flatMap(({ host, isUp }) => (isUp || host === listed || hasVms.has(host) ? [] : [host])),
 	);
 	const listings = unknown.slice(0, maxListings).map(async (name) => {
-		const vms = await nova.readVms(name);
+		const vms = await readAllVms(name, nova);
 		if (vms.ok) hasVms.set(name, vms.value.length > 0);
 	});
 	await Promise.all(listings);

@@ -113,6 +113,8 @@ export const reasons = {
 	novaIsSlow: 'Nova is slow, and another process waits for its answer',
 	noKeystone: 'vm_disks is not set, and without Keystone no VM can be listed',
 	noForecast: 'the check hostmonitor-room has no current list of VMs',
+	vmsOmitted: (host: string) =>
+		`Nova has left VMs out of its list of ${host}. Check that its cells are up`,
 	noServices: 'Nova lists no compute service. Check that its cells are up',
 	serviceUnknown: 'Nova does not report whether it is still out of service',
 	inServiceAgain: 'Nova may schedule VMs to it, or its forced_down was withdrawn',

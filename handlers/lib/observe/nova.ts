@@ -1,7 +1,7 @@
 /** Reads the parts of an observation that come from Nova: its compute services, and the VMs of failed hosts. */
 
 import type { Context } from '../context.ts';
-import { hostsNeedingVmList, nameInMasakari } from '../decide/gates/disks.ts';
+import { hostsNeedingVmList, nameInMasakari, needsSecondSource } from '../decide/gates/disks.ts';
 import { evaluateHosts } from '../decide/host/evaluate.ts';
 import { hostsOfConsul } from '../decide/network/masakari-names.ts';
 import { servicesByName } from '../decide/network/service-names.ts';
@@ -10,6 +10,8 @@ import { reasons } from '../messages/reasons.ts';
 import { rekeyByHost } from '../model/host-match.ts';
 import type { ComputeService, ComputeServices, Vm, VmsOnHost } from '../model/openstack.ts';
 import { mapWithLimit } from '../model/selection.ts';
+import { vmListOf } from '../model/stored-vm-lists.ts';
+import { downVmsOf } from '../model/vm-list.ts';
 import type { World } from '../model/world.ts';
 
 /**
@@ -41,21 +43,46 @@ export function servicesOfHosts(
 	return { ok: true, byHost: rekeyByHost(byName, hostsOfConsul(world)), all };
 }
 
+type VmSource = Pick<Nova, 'readVms' | 'readVmIds' | 'readService'>;
+
 /**
- * Lists a host's VMs. An empty list counts only if Nova lists the host's service, because for an
- * unreachable cell it returns empty lists instead of errors.
+ * Returns why a list of a host's VMs cannot be believed, or null if it can. Nova leaves out the VMs of
+ * a cell whose query has failed, and decides that anew for each request. So the list is compared with
+ * the ids of the host's hypervisor, for which Nova reports such a failure.
+ *
+ * If Nova will never show us those ids, an empty list counts only if Nova lists the host's service.
+ * That rules out a cell that is wholly down.
  */
-export async function readVmsCheckingCell(
+export async function readOmission(
 	host: string,
-	nova: Nova,
-): Promise<NovaResult<readonly Vm[]>> {
-	const list = await nova.readVms(host);
-	if (!list.ok || list.value.length > 0) return list;
+	listed: readonly Vm[],
+	nova: VmSource,
+): Promise<NovaFailure | null> {
+	const ids = await nova.readVmIds(host);
+	if (ids.ok) {
+		const listedIds = new Set(listed.map(({ id }) => id));
+		const isComplete = ids.value.every((id) => listedIds.has(id));
+		return isComplete ? null : { ok: false, error: reasons.vmsOmitted(host) };
+	}
+	// The cell that has failed may be another one, and a list that has VMs came from the host's.
+	if (listed.length > 0) return null;
+	if ((ids.status ?? 500) >= 500) return ids;
 	const service = await nova.readService(host);
 	if (!service.ok) return service;
 	return service.value
-		? list
+		? null
 		: { ok: false, error: `Nova lists no nova-compute service on ${host}` };
+}
+
+/** Lists a host's VMs, and fails if some may be missing. That is checked if the list `isSuspect`. */
+export async function readAllVms(
+	host: string,
+	nova: VmSource,
+	isSuspect = (vms: readonly Vm[]) => vms.length === 0,
+): Promise<NovaResult<readonly Vm[]>> {
+	const list = await nova.readVms(host);
+	if (!list.ok || !isSuspect(list.value)) return list;
+	return (await readOmission(host, list.value, nova)) ?? list;
 }
 
 /** Nova is asked for the VMs of this many hosts at a time. */
@@ -73,15 +100,21 @@ export async function readVmsIntoWorld<W extends World>(
 	extraHosts: readonly string[] = [],
 ): Promise<W> {
 	if (!world.settings.holdsForDisks) return world;
-	const readVms = async (name: string): Promise<VmsOnHost> =>
-		nova ? readVmsCheckingCell(name, nova) : { ok: false, error: reasons.noKeystone };
-	const hosts = new Set([
-		...hostsNeedingVmList(evaluateHosts(world), world.settings),
-		...extraHosts,
-	]);
+	const evaluated = evaluateHosts(world);
+	const readVms = async (host: string, name: string): Promise<VmsOnHost> => {
+		if (!nova) return { ok: false, error: reasons.noKeystone };
+		const last = evaluated.get(host)?.last;
+		const list = await readAllVms(name, nova, (vms) => needsSecondSource(vms, last));
+		// Not every Nova shows us its hypervisors, so our own list of this outage can object too.
+		const hasVmsLeft = downVmsOf(vmListOf(host, world.stored)).some(({ on }) => on === undefined);
+		return list.ok && list.value.length === 0 && hasVmsLeft
+			? { ok: false, error: reasons.vmsOmitted(name) }
+			: list;
+	};
+	const hosts = new Set([...hostsNeedingVmList(evaluated, world.settings), ...extraHosts]);
 	const lists = await mapWithLimit([...hosts], maxParallelVmLists, async (host) => {
 		const name = nameInMasakari(host, world);
-		return name ? [[host, cached?.get(host) ?? (await readVms(name))] as const] : [];
+		return name ? [[host, cached?.get(host) ?? (await readVms(host, name))] as const] : [];
 	});
 	return { ...world, vms: new Map(lists.flat()) };
 }

@@ -51,7 +51,7 @@ const callPurposes: Readonly<Record<ApiCall, string>> = {
 	'PUT /os-services/*': 'Setting `forced_down`, and returning a host to service',
 	'GET /os-migrations': 'Following evacuations',
 	'GET /servers/detail': 'Listing the VMs of all projects',
-	'GET /os-hypervisors/detail': forecast,
+	'GET /os-hypervisors/detail': 'Making sure that a host has no VM, and the capacity forecast',
 	'GET /os-aggregates': forecast,
 	'GET /os-server-groups': forecast,
 	'GET /servers/*/os-instance-actions': actionLog,

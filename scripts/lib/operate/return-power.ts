@@ -16,6 +16,7 @@ import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuating } from '#core/model/incident.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
+import { readAllVms } from '#core/observe/nova.ts';
 import { isLostNotification } from '#core/vms/restart/masakari-work.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { lostEvacuationRefusal } from './return-lost.ts';
@@ -84,7 +85,10 @@ async function readMovingObjection(host: string, world: World, operator: Operato
 
 	if (nova === null) return null;
 	const { name } = segmentHost;
-	const [evacuations, vms] = await Promise.all([nova.readEvacuations(name), nova.readVms(name)]);
+	const [evacuations, vms] = await Promise.all([
+		nova.readEvacuations(name),
+		readAllVms(name, nova),
+	]);
 	if (!evacuations.ok || !vms.ok) return 'Nova does not show whether its VMs are moving.';
 	return isAnyVmMoving(evacuations.value, vms.value) ? 'Nova is moving one of its VMs.' : null;
 }

@@ -84,7 +84,13 @@ export function openNovaApi(
 		readVms: (host) =>
 			read(() => {
 				nova.onListing(controller);
-				return isListed(host) ? nova.vmsOn(host).map(describeVm) : [];
+				return isListed(host) && !nova.omitsVms ? nova.vmsOn(host).map(describeVm) : [];
+			}),
+		readVmIds: (host) =>
+			request((): NovaResult<string[]> => {
+				if (nova.omitsVms || nova.hostsInDownCell.size > 0) return refusal(500);
+				if (!isListed(host)) return refusal(404);
+				return { ok: true, value: nova.vmsOn(host).map(({ id }) => id) };
 			}),
 		readEvacuatedHosts: (wanted = 'done') =>
 			read(() => {
@@ -112,19 +118,21 @@ export function openNovaApi(
 			request((): NovaResult<Vm | null> => {
 				const vm = find(id);
 				if (vm && !isListed(vm.host)) return refusal(500);
-				return { ok: true, value: vm ? describeVm(vm) : null };
+				return { ok: true, value: vm && !nova.omitsVms ? describeVm(vm) : null };
 			}),
 		readStoppedVms: (sinceMs, marker) =>
-			read(() =>
-				nova.vms
+			read(() => {
+				const vms = nova.vms
 					.slice(nova.vms.findIndex(({ id }) => id === marker) + 1)
-					.filter(({ host }) => isListed(host))
+					.filter(({ host }) => isListed(host) && !nova.omitsVms)
 					.map(describeVm)
 					.filter(
 						({ status, updatedAt = 0 }) => stoppedStatuses.includes(status) && updatedAt >= sinceMs,
 					)
-					.slice(0, stoppedVmsPerPage),
-			),
+					.slice(0, stoppedVmsPerPage);
+				const next = vms[stoppedVmsPerPage - 1]?.id;
+				return { vms, ...(next && { next }) };
+			}),
 		readActions: (id) =>
 			requestAbout(
 				id,

@@ -91,6 +91,8 @@ export class VirtualNova {
 	readonly hostsWithHangingEvacuations = new Set<string>();
 	/** Nova leaves these hosts, their VMs and their records out of its lists, and still answers 200. */
 	readonly hostsInDownCell = new Set<string>();
+	/** Its queries for VMs fail, and no others. Its lists of VMs are then empty, and it still answers 200. */
+	omitsVms = false;
 	readonly #services = new Map<string, Service>();
 	/** The network of its API and its broker. */
 	readonly network: string;

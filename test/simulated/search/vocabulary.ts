@@ -129,6 +129,8 @@ const verbs = {
 	'claims-are-refused': { on: 'cloud', lasts: [60, 1500, 0.25] },
 	// The step's hosts are those of the cell.
 	'cell-down': { on: 'host', rack: 1, lasts: [60, 900, 0.25] },
+	// Nova's queries for VMs fail, and it answers with empty lists.
+	'vm-lists-empty': outage,
 	// The evacuations that begin while it lasts never end.
 	'evacuation-hangs': { on: 'host', lasts: [60, 900, 0.25] },
 	// Nova has records of an earlier outage, whose destination it no longer has.

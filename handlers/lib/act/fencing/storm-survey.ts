@@ -28,7 +28,7 @@ import { longestStormHoldMs } from '../../model/settings.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import { hasIdleGuest, isBeingCreated, wasRunning } from '../../model/vm-condition.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { readVmsCheckingCell } from '../../observe/nova.ts';
+import { readAllVms } from '../../observe/nova.ts';
 
 /** Returns why Ceph forbids fencing a host of a storm, or null if it does not. */
 export type CephObjection = (host: string, world: World) => string | null;
@@ -70,7 +70,7 @@ export async function readCephObjection({ ceph, settings }: Context): Promise<Ce
  */
 export async function readIdleObjection(facts: HostFacts, world: World, context: Context) {
 	if (world.settings.fencing.block === undefined || !isIdleDestination(facts, world)) return null;
-	const vms = context.nova && (await readVmsCheckingCell(nameInNova(facts, world), context.nova));
+	const vms = context.nova && (await readAllVms(nameInNova(facts, world), context.nova));
 	if (!vms?.ok) return reasons.novaDoesNotAnswer;
 	return vms.value.some((vm) => wasRunning(vm) || hasIdleGuest(vm) || isBeingCreated(vm))
 		? reasons.mayReachItsDisks

@@ -11,6 +11,7 @@ import { fromRandomStart, mapWithLimit, maxParallelRequests } from '../../model/
 import { vmLists } from '../../model/stored-vm-lists.ts';
 import { movedVmsOf } from '../../model/vm-list.ts';
 import type { Stored } from '../../model/world.ts';
+import { readAllVms } from '../../observe/nova.ts';
 
 /** One run notes this many hosts, because listing VMs is expensive for Nova. Later runs take the others. */
 const maxHostsAtOnce = 16;
@@ -27,7 +28,7 @@ export async function noteVmsInMaintenance(
 		maxHostsAtOnce,
 	);
 	await mapWithLimit(due, maxParallelRequests, async ([host, { host: name }]) => {
-		const onHost = await context.nova?.readVms(name);
+		const onHost = context.nova && (await readAllVms(name, context.nova));
 		if (!onHost?.ok) return;
 		// A list goes on naming an evacuated VM's destination after that VM has been moved away.
 		const earlier = vmLists(stored).flatMap(([, list]) =>

@@ -6,11 +6,12 @@
 import type { Context } from '../../context.ts';
 import { currentEvacuations, withHarmlessMarked } from '../../decide/incident/evacuations.ts';
 import type { Nova, NovaFailure, NovaResult } from '../../io/openstack/nova-client.ts';
+import { reasons } from '../../messages/reasons.ts';
 import type { ActionEvent, ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import { vmConditionOf } from '../../model/vm-condition.ts';
 import { awaitsListing, isUnsettled, type VmList } from '../../model/vm-list.ts';
-import { failureReasonOf } from '../../observe/nova.ts';
+import { failureReasonOf, readOmission } from '../../observe/nova.ts';
 import { isStartEnabled, isStoppedByOutage } from '../decide/auto-start.ts';
 import { searchesLocks } from '../decide/masakari-activity.ts';
 import {
@@ -164,7 +165,7 @@ export async function readVms(
 ): Promise<VmReadResult> {
 	const { nova } = context;
 	const { name, vms = [] } = last;
-	const [service, firstAnswer, recordsOfRecovery] = await Promise.all([
+	const [service, onHost, recordsOfRecovery] = await Promise.all([
 		nova.readService(name),
 		nova.readVms(name),
 		circumstances.recovery !== 'none' && nova.readEvacuations(name),
@@ -178,9 +179,6 @@ export async function readVms(
 		return { ok: false, reason: failureReasonOf(failure), error: failure.error, ...found };
 	};
 	const isFirstReading = awaitsListing(list);
-	// Nova lists no VM in a cell that is down, and the cell may have come back between those requests.
-	const mayBeTooEarly = isFirstReading && firstAnswer.ok && firstAnswer.value.length === 0;
-	const onHost = mayBeTooEarly ? await nova.readVms(name) : firstAnswer;
 	if (!onHost.ok) return failed(onHost);
 	const isEvacuated = recordsOfRecovery !== false || mayBeEvacuated(list, onHost.value);
 	// Its VMs may have left before this list was made, as when KV has lost the last one.
@@ -206,7 +204,7 @@ export async function readVms(
 	// If a VM was missing from the host's list and is still there, the host's cell was down for that
 	// request. The VM would otherwise count as evacuated, and Nova's outdated `ACTIVE` as true.
 	if ([...elsewhere.values()].some((vm) => isStillOn(found.service.host, vm)))
-		return failed({ ok: false, error: `Nova has listed only some of the VMs on ${name}` });
+		return failed({ ok: false, error: reasons.vmsOmitted(name) });
 	const departures = records && mayHaveOldRequests(list) ? departuresIn(records.value, list) : [];
 	const reading = {
 		...found,
@@ -227,10 +225,14 @@ export async function readVms(
 		nova.readActions,
 		context,
 	);
-	// An empty list or a missing VM can also mean that Nova has lost the host's cell since its first
-	// answer. The host's service is then missing too, so it is read once more.
+	// An empty list or a missing VM can also mean that a query of the host's cell has failed. The host
+	// would then count as empty, or the VM as deleted.
 	const isEmpty = isFirstReading && onHost.value.length === 0;
-	if (isEmpty || [...elsewhere.values()].includes(null)) {
+	const hasLostVm = [...elsewhere.values()].includes(null);
+	const omission = (isEmpty || hasLostVm) && (await readOmission(name, onHost.value, nova));
+	if (omission) return failed(omission);
+	// If the whole cell is lost since the first answer, the host's service is missing too.
+	if (hasLostVm) {
 		const again = await nova.readService(name);
 		if (!again.ok) return failed(again);
 		if (again.value === null) return unlisted;

@@ -3,7 +3,7 @@
 import type { Context } from '../../context.ts';
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { hostsOfConsul } from '../../decide/network/masakari-names.ts';
-import { type Nova, type NovaFailure, stoppedVmsPerPage } from '../../io/openstack/nova-client.ts';
+import type { Nova, NovaFailure } from '../../io/openstack/nova-client.ts';
 import { putAnnotation, readStored } from '../../kv/store.ts';
 import { rekeyByHost } from '../../model/host-match.ts';
 import { hostIdOf } from '../../model/names.ts';
@@ -12,7 +12,7 @@ import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import type { VmSweep } from '../../model/vm-list.ts';
 import { isSameJson, type World } from '../../model/world.ts';
-import { failureReasonOf } from '../../observe/nova.ts';
+import { failureReasonOf, readAllVms } from '../../observe/nova.ts';
 import { storedSweep, sweepKey } from '../decide/sweep.ts';
 import {
 	currentSweep,
@@ -50,7 +50,7 @@ async function listBootedHosts(
 	const suspects = suspectsAmong(vms, sweep, world);
 	const listIfBooted = async (suspect: (typeof suspects)[number]) => {
 		if (context.clock.uptime() > context.requestStartDeadline) return true;
-		const onHost = await context.nova.readVms(suspect.name);
+		const onHost = await readAllVms(suspect.name, context.nova);
 		const list = onHost.ok && listOfUnseenOutage(suspect, onHost.value, sweep, world);
 		if (!list) return list !== null;
 		// This check has just dated a list that still has stopped VMs, so its index in KV is a new one.
@@ -86,7 +86,7 @@ async function listStartedHosts(sweep: VmSweep, world: World, context: SweepCont
 		if (!monitored.has(host) || !hasStartedUnseen(host, start.startedAt, sweep, world)) continue;
 		if (context.clock.uptime() > context.requestStartDeadline)
 			return { kind: 'unanswered' } as const;
-		const onHost = await context.nova.readVms(start.name);
+		const onHost = await readAllVms(start.name, context.nova);
 		if (!onHost.ok) return progressAfter(onHost);
 		const list = vmListOf(host, world.stored) ?? listOfUnseenStart(start, onHost.value, world);
 		await putAnnotation(context, world.stored, 'must-run', host, {
@@ -106,8 +106,8 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 	do {
 		const page = await nova.readStoppedVms(sweep.stopped_after, marker);
 		if (!page.ok) return progressAfter(page);
-		if (await listBootedHosts(page.value, sweep, world, context)) hasFoundHost = true;
-		marker = page.value.length === stoppedVmsPerPage ? page.value.at(-1)?.id : undefined;
+		if (await listBootedHosts(page.value.vms, sweep, world, context)) hasFoundHost = true;
+		marker = page.value.next;
 	} while (marker && clock.uptime() <= context.requestStartDeadline);
 	// This comes last, because a host that has a list is not searched for earlier stops.
 	const unfinished = marker ? null : await listStartedHosts(sweep, world, context);

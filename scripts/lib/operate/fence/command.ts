@@ -10,7 +10,7 @@ import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { nameListText, shellQuote } from '#core/messages/text.ts';
 import { timers } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
-import { readVmsCheckingCell } from '#core/observe/nova.ts';
+import { readAllVms } from '#core/observe/nova.ts';
 import { observeWithMasakari } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result } from '../../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../../cli/host-arguments.ts';
@@ -40,7 +40,7 @@ async function readHostInNova(
 	const service = await nova.readService(name);
 	if (!service.ok) return service;
 	if (service.value === null) return { ok: false, error: `Nova has no compute host ${name}` };
-	const vms = await readVmsCheckingCell(name, nova);
+	const vms = await readAllVms(name, nova);
 	return vms.ok ? { ok: true, service: service.value, vms: vms.value } : vms;
 }
 

@@ -29,7 +29,7 @@ import {
 } from './actions.ts';
 import { bmcFaults, linkFaults, powerFaults } from './hardware.ts';
 
-const nova: VerbName[] = ['nova-away', 'nova-slow', 'controller-loses-nova'];
+const nova: VerbName[] = ['nova-away', 'nova-slow', 'vm-lists-empty', 'controller-loses-nova'];
 const masakari: VerbName[] = ['masakari-away', 'masakari-refuses'];
 const consulServers: VerbName[] = ['controller-crash', 'controller-link-down', 'consul-stalls'];
 

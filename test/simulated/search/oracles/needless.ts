@@ -192,8 +192,8 @@ function wasDrainedAt({ history, now }: World, host: string, at: number): boolea
 
 const hasNovaAlwaysAnswered = ({ history, controllers }: World, host: string): boolean =>
 	[
-		...(['nova-away', 'nova-slow', 'nova-unreadable', 'kv-lost'] as const).map((name) =>
-			history(name),
+		...(['nova-away', 'nova-slow', 'nova-unreadable', 'vm-lists-empty', 'kv-lost'] as const).map(
+			(name) => history(name),
 		),
 		...controllers.map((name) => history('controller-loses-nova', name)),
 		history('cell-down', host),

@@ -93,7 +93,7 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			hasLeftAndNotRejoined(world, host),
 		'no-quorum': () => !world.hasQuorum('management') || !world.hasQuorum('storage'),
 		'openstack-is-away': () =>
-			(['nova-unreadable', 'rabbitmq-away', 'masakari-away'] as const).some(
+			(['nova-unreadable', 'vm-lists-empty', 'rabbitmq-away', 'masakari-away'] as const).some(
 				(name) => history(name).isTrue,
 			) ||
 			history('cell-down', host).isTrue ||

@@ -14,10 +14,11 @@ export interface Outage {
 export const isOnHold = ({ history }: World, host: string): boolean =>
 	history('pause').isTrue || history('maintenance', host).isTrue;
 
-/** Whether Nova was away or slow for any controller in the last seconds. */
+/** Whether Nova was away, slow or without its VMs for any controller in the last seconds. */
 export const wasNovaAway = ({ history, controllers }: World, seconds: number): boolean =>
 	history('nova-away').was(seconds) ||
 	history('nova-slow').was(seconds) ||
+	history('vm-lists-empty').was(seconds) ||
 	controllers.some((name) => history('controller-loses-nova', name).was(seconds));
 
 export const areAllClocksWrong = (world: World, isLeftOut = (_: string) => false): boolean =>

@@ -224,6 +224,7 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	},
 
 	'nova-away': outageOf('nova-away'),
+	'vm-lists-empty': outageOf('vm-lists-empty'),
 	'nova-slow': (world, _, { seconds = 0 }) => {
 		world.nova.answerSeconds = seconds;
 		return holding(world, [world.history('nova-slow')], () => {

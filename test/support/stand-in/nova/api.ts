@@ -120,7 +120,20 @@ function listMigrations({ nova, query }: NovaRequest): ApiResponse {
 }
 
 function listHypervisors(request: NovaRequest): ApiResponse {
-	return page(request, 'hypervisors', request.nova.services.map(hypervisorFields));
+	const { nova, query } = request;
+	const pattern = query.get('hypervisor_hostname_pattern');
+	if (pattern === null) return page(request, 'hypervisors', nova.services.map(hypervisorFields));
+	const found = nova.services.filter(({ host }) => host.includes(pattern));
+	if (found.length === 0)
+		return refusal(404, `No hypervisor matching '${pattern}' could be found.`);
+	const hypervisors = found.map((service) => {
+		const servers = nova.servers
+			.filter((server) => hostOf(server) === service.host && server.status !== 'DELETED')
+			.map(({ id, name }) => ({ uuid: id, name }));
+		const hasServers = query.get('with_servers') === 'true' && servers.length > 0;
+		return { ...hypervisorFields(service), ...(hasServers && { servers }) };
+	});
+	return { json: { hypervisors } };
 }
 
 function listAggregates({ nova: { aggregates } }: NovaRequest): ApiResponse {

@@ -136,6 +136,37 @@ test("a dead host's service, VMs and evacuations are read", async (t) => {
 	});
 });
 
+const listCall = 'GET servers/detail?host=n3&all_tenants=1';
+const secondVm = { ...vm, id: service.id };
+const pageOf = (row: object): Reply => [200, { servers: [row], servers_links: [{ rel: 'next' }] }];
+
+test("a host's VMs are read from all pages, and a page that fails voids the list", async (t) => {
+	const pages = { [listCall]: pageOf(vm), [`${listCall}&marker=${vm.id}`]: pageOf(secondVm) };
+	const lastCall = `${listCall}&marker=${secondVm.id}`;
+	const { nova } = await open(t, 93, { ...pages, [lastCall]: [200, { servers: [] }] });
+	const list = await nova.readVms('n3');
+	assert.deepEqual(list.ok && list.value.map(({ id }) => id), [vm.id, secondVm.id]);
+	assert.equal((await (await open(t, 93, pages)).nova.readVms('n3')).ok, false);
+});
+
+test("a hypervisor's VMs leave out those of a similar name, and those that are soft-deleted", async (t) => {
+	const hypervisors = [
+		{ service: { host: 'n3' }, servers: [{ uuid: vm.id }, { uuid: secondVm.id }] },
+		{ service: { host: 'n30' }, servers: [{ uuid: migration.instance_uuid.replace('1', '2') }] },
+	];
+	const { nova } = await open(t, 93, {
+		'GET os-hypervisors/detail?hypervisor_hostname_pattern=n3&with_servers=true': [
+			200,
+			{ hypervisors },
+		],
+		'GET servers/detail?host=n3&deleted=true&status=SOFT_DELETED&all_tenants=1': [
+			200,
+			{ servers: [{ ...secondVm, status: 'SOFT_DELETED' }] },
+		],
+	});
+	assert.deepEqual(await nova.readVmIds('n3'), { ok: true, value: [vm.id] });
+});
+
 test('a host is forced down, and returned to service, in one call each', async (t) => {
 	const put = `PUT os-services/${service.id}`;
 	const { nova, requests } = await open(t, 93, { [put]: [200, { service }] });
