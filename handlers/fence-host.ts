@@ -18,6 +18,6 @@ void runHandler('fence-host', limits.deadlineSeconds, async (run) => {
 	const { job, ...known } = parseFencingInput(await readStdinJson(process.stdin), 'stdin');
 	const { values } = parseOptions(run.argv, {});
 	await runFencingJob(job, await openContext(run, limits, values, known));
-	const work = job.kind === 'force-down' ? 'the force-down' : `round ${job.round} of fencing`;
+	const work = 'round' in job ? `round ${job.round} of fencing` : `the job ${job.kind}`;
 	return `${job.host}: ${work} has ended`;
 });

@@ -12,11 +12,13 @@
 import { liftBlock } from '../act/fencing/block.ts';
 import { type StartResult, startFencingRound } from '../act/fencing/fence.ts';
 import { startForceDown } from '../act/fencing/force-down.ts';
+import { startPendingPowerOff } from '../act/fencing/pending-power-off.ts';
 import { recordEarlyReturn } from '../act/fencing/record-return.ts';
 import { startRefenceRound } from '../act/fencing/refence.ts';
 import { storeNotices } from '../act/fencing/storm-notice.ts';
 import { closeIncident, notifyHostStarted, recordHeldOutage } from '../act/notify/close.ts';
 import { lookUpNotifications, notify } from '../act/notify/notify.ts';
+import { forceUp } from '../act/return/force-up.ts';
 import { MasakariError, messageOf, WriteError } from '../base/errors.ts';
 import type { Context } from '../context.ts';
 import { missingRepairAnnotation } from '../decide/gates/in-repair.ts';
@@ -221,6 +223,12 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 	const earlyReturnFailures = await tryEach(stepsOf(steps, 'record-return'), (step) =>
 		recordEarlyReturn(step, world, context),
 	);
+	const forceUpFailures = await tryEach(stepsOf(steps, 'force-up'), (step) =>
+		forceUp(step, world, context),
+	);
+	const powerOffFailures = await tryEach(stepsOf(steps, 'finish-power-off'), (step) =>
+		startPendingPowerOff(step, world, context),
+	);
 	const notifyUpFailures = await tryEach(stepsOf(steps, 'notify-up'), (step) =>
 		notifyHostStarted(step, world.masakari, context),
 	);
@@ -251,6 +259,8 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 			...lookUpFailures,
 			...failures,
 			...earlyReturnFailures,
+			...forceUpFailures,
+			...powerOffFailures,
 			...notifyUpFailures,
 			...followFailures,
 			...unblockFailures,

@@ -25,6 +25,7 @@ import {
 } from '../model/world.ts';
 import type { PostAnswer } from '../protocol/masakari.ts';
 import { keepsIncidentOpen } from './fencing/early-return.ts';
+import { staysOpenForPowerOff } from './fencing/pending-power-off.ts';
 import { isInServiceInNova, shouldBeSilent } from './host/heartbeats.ts';
 import { failedAtMs, graceStartOf, returnedAt, withheldRecoveryOf } from './host/state.ts';
 import { votersAgainstClosing } from './host/vote.ts';
@@ -98,6 +99,7 @@ export function reasonToClose(
 	if (hasPendingLookUp || now - zeroIfFarAhead(offAt, now) < timersMs.powerOffDetection)
 		return null;
 	if (keepsIncidentOpen(host, incident, world.stored, now)) return null;
+	if (staysOpenForPowerOff(host, incident, world.uptime - backAt, world)) return null;
 	const isConfirmed = (world.uptime - backAt) * 1000 >= world.settings.confirmMs;
 	return isConfirmed && votersAgainstClosing(host, world) === null ? 'returned' : null;
 }

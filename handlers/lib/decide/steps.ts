@@ -4,6 +4,7 @@
  */
 
 import type { EarlyReturn } from '../model/annotations.ts';
+import type { Block } from '../model/block.ts';
 import type { FenceAction } from '../model/fencing-job.ts';
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
 import type { NotificationRow } from '../model/openstack.ts';
@@ -63,6 +64,10 @@ export type Step =
 			/** Its BMC is read first, because only gossip has shown the host. */
 			readonly needsReading: boolean;
 	  }
+	/** Clear the `forced_down` of such a host, which we cannot stop. */
+	| { readonly kind: 'force-up'; readonly host: string; readonly incident: Incident }
+	/** Try again to power off a host that was blocked in Ceph because its BMC did not answer. */
+	| { readonly kind: 'finish-power-off'; readonly host: string; readonly block: Block }
 	/** Masakari lists our notification, although we have recorded no acceptance: record it now. */
 	| { readonly kind: 'adopt'; readonly host: string; readonly row: NotificationRow }
 	/** Search Masakari for a notification whose POST has an unknown result. */

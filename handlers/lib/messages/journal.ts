@@ -51,6 +51,8 @@ export const journalTexts = {
 	poweringOff: (name: string) => `powering ${name} off`,
 	returnedEarly: (name: string) => `${name} is running again before its evacuation has ended`,
 	poweringOffAgain: (name: string) => `powering ${name} off again, until its evacuation has ended`,
+	poweringOffBlocked: (name: string) => `powering ${name} off, to stop the duplicates of its VMs`,
+	keptOnForCeph: (name: string) => `${name} keeps its power, because it runs a daemon of Ceph`,
 	powerOffFailed: (name: string) => `the power-off of ${name} failed, so it may still be running`,
 	powerRead: (power: string) =>
 		power === 'error' ? 'cannot query the BMC' : `the BMC reports power ${power}`,
@@ -61,6 +63,7 @@ export const journalTexts = {
 	notBlocked: 'no block in Ceph is confirmed',
 	unblocked: 'lifted the block in Ceph',
 	forcedDown: 'marked the compute service as forced down in Nova',
+	notForcedUp: 'the host is running again, and is still forced down in Nova',
 	notForcedDown: 'the compute service is not forced down in Nova yet',
 	attempted: (name: string, number: number, outcome: string) =>
 		outcome === 'nothing-there'

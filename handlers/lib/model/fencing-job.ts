@@ -56,4 +56,9 @@ export interface ForceDownJob extends IncidentId, Committed {
 	readonly kind: 'force-down';
 }
 
-export type FencingJob = FenceJob | RefenceJob | ForceDownJob;
+/** Tries again to power off a host that is blocked in Ceph. */
+export interface PendingPowerOffJob extends IncidentId, Committed {
+	readonly kind: 'finish-power-off';
+}
+
+export type FencingJob = FenceJob | RefenceJob | ForceDownJob | PendingPowerOffJob;

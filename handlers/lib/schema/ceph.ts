@@ -29,7 +29,15 @@ export const cephAccessSchema = shape.strict(accessShape.properties);
 export type CephRequest = shape.TypeOf<typeof requestShape>;
 
 const requestShape = shape.object({
-	action: shape.oneOf('clients', 'blocks', 'test-rights', 'test-health', 'block', 'unblock'),
+	action: shape.oneOf(
+		'clients',
+		'daemons',
+		'blocks',
+		'test-rights',
+		'test-health',
+		'block',
+		'unblock',
+	),
 	/** The IP address to block, to unblock, or to test the rights with. */
 	address: shape.optional(shape.string),
 	access: accessShape,
@@ -44,14 +52,15 @@ const sessionShape = shape.object({
 });
 
 /**
- * `clients` prints the addresses of VMs' clients, and their `sessions`. The other actions print the
- * addresses that are blocked.
+ * `clients` prints the addresses of VMs' clients, and their `sessions`. `daemons` prints those of
+ * Ceph's daemons, and their `hostnames`. The other actions print the addresses that are blocked.
  */
 export const parseCephResult = parserOf(
 	'ceph-result',
 	shape.object({
 		addresses: shape.listOf(shape.string),
 		sessions: shape.optional(shape.listOf(sessionShape)),
+		hostnames: shape.optional(shape.listOf(shape.string)),
 		isIncomplete: shape.optional(shape.boolean),
 		error: shape.optional(shape.string),
 	}),
@@ -88,12 +97,29 @@ export const parseQuorumStatus = parserOf(
 
 const endpointShape = shape.object({ addr: shape.string });
 
+const endpointsShape = shape.object({ addrvec: shape.listOf(endpointShape) });
+
+/** `osd dump`. An OSD that is down keeps its last addresses. */
+export const parseOsdAddresses = parserOf(
+	'ceph-osd-addresses',
+	shape.object({ osds: shape.listOf(shape.object({ public_addrs: endpointsShape })) }),
+);
+
+/** `mon dump` */
+export const parseMonitorAddresses = parserOf(
+	'ceph-monitor-addresses',
+	shape.object({ mons: shape.listOf(shape.object({ public_addrs: endpointsShape })) }),
+);
+
+/** `node ls`: by the kind of daemon and the name of a machine, the daemons that it has. */
+export const parseNodes = parserOf('ceph-nodes', shape.recordOf(shape.recordOf(anything)));
+
 const parseSessions = parserOf(
 	'ceph-sessions',
 	shape.listOf(
 		shape.object({
 			entity_name: shape.string,
-			addrs: shape.object({ addrvec: shape.listOf(endpointShape) }),
+			addrs: endpointsShape,
 			socket_addr: endpointShape,
 			caps: shape.optional(shape.object({ text: shape.optional(shape.string) })),
 		}),

@@ -14,7 +14,7 @@ const vectorShape = shape.recordOf(healthShape);
 
 type EncodedJob = shape.TypeOf<typeof jobShape>;
 const jobShape = shape.object({
-	kind: shape.oneOf('fence', 'refence', 'block', 'force-down'),
+	kind: shape.oneOf('fence', 'refence', 'block', 'force-down', 'finish-power-off'),
 	...roundKeys,
 	/** The job's `action`. A first block in Ceph has the kind `block` instead. */
 	next: shape.oneOf('off', 'read', 'block'),
@@ -41,7 +41,7 @@ export type FencingInput = Omit<shape.TypeOf<typeof inputShape>, 'job'> & {
 function decodeJob(encoded: EncodedJob): FencingJob {
 	const { kind, host, openedAt, round, next, vector, alongWith } = encoded;
 	const committed = { host, openedAt, commitExpiresAt: encoded.deadline };
-	if (kind === 'force-down') return { kind, ...committed };
+	if (kind === 'force-down' || kind === 'finish-power-off') return { kind, ...committed };
 	const action = kind === 'block' ? 'block' : next === 'off' ? 'power-off' : next;
 	if (kind === 'refence') return { kind, ...committed, round, action };
 	const others = alongWith && { alongWith: alongWith.map((other) => ({ vector, ...other })) };
@@ -51,7 +51,8 @@ function decodeJob(encoded: EncodedJob): FencingJob {
 function encodeJob(committed: FencingJob): EncodedJob {
 	const { commitExpiresAt: deadline, ...job } = committed;
 	const unused = { round: 0, vector: {}, next: 'read' } as const;
-	if (job.kind === 'force-down') return { ...unused, ...job, deadline };
+	if (job.kind === 'force-down' || job.kind === 'finish-power-off')
+		return { ...unused, ...job, deadline };
 	const { action, ...rest } = job;
 	if (job.kind === 'fence' && action === 'block')
 		return { ...unused, ...rest, kind: 'block', deadline };

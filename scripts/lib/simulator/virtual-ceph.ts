@@ -25,6 +25,8 @@ export class VirtualCeph {
 	readonly blocked = new Set<string>();
 	/** By host, the address at which Ceph sees it, if that is not its own. Null if it sees none. */
 	readonly clientAddresses = new Map<string, string | null>();
+	/** The compute hosts that also run its daemons. */
+	readonly hostsWithDaemons = new Set<string>();
 	/** Its monitors answer no request. The VMs go on writing. */
 	isAway = false;
 	/** `mon_session_timeout` */
@@ -95,6 +97,11 @@ export class VirtualCeph {
 			if (this.isAway || !this.isReachedBy(controller)) return { ok: false, error: 'no answer' };
 			if (action === 'test-health' && !this.canWrite) return { ok: false, error: 'inactive' };
 			if (action === 'block' || action === 'unblock') this.#setBlock(action, address);
+			if (action === 'daemons')
+				return {
+					ok: true,
+					addresses: [...this.hostsWithDaemons].map((host) => addressOn(this.network, host)),
+				};
 			if (action !== 'clients') return { ok: true, addresses: [...this.blocked] };
 			const quorumAge = this.#cloud.time.seconds - this.monitorFailedAt;
 			const [addresses, caps] = [

@@ -150,6 +150,8 @@ test('a power-off that was never sent does not count as one of the three', async
 	const { sandbox, run, boot, offs } = await duringEvacuation();
 	const powerOff = async () => ({ ok: false, error: 'busy' }) as const;
 	const fence = { ...sandbox.open().fence, powerOff };
+	// Masakari has disabled the host, which therefore gets no VMs although it loses its `forced_down`.
+	sandbox.nova.service = { ...(sandbox.nova.service ?? assert.fail()), isEnabled: false };
 	boot();
 	for (let i = 0; i < 12; i++) {
 		await runOneCycle(sandbox, 'c1', { fence });

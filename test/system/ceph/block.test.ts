@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
@@ -128,6 +128,21 @@ test('the documented key may ask whether Ceph can write, which is unknown withou
 		answerCephRequest({ action: 'test-health', access }, ceph, Date.now()),
 		/it has no manager/,
 	);
+});
+
+test("the documented key may list Ceph's daemons, by their addresses and their machines", async () => {
+	const { access } = testbed.ceph;
+	const ceph = openCephCommand(access, AbortSignal.timeout(240_000));
+	const { addresses, hostnames } = await answerCephRequest(
+		{ action: 'daemons', access },
+		ceph,
+		Date.now(),
+	);
+	assert.ok(
+		addresses.length > 0 && addresses.every((one) => access.mon_host.includes(one)),
+		`${addresses}`,
+	);
+	assert.deepEqual(hostnames, [hostname().split('.')[0]]);
 });
 
 test('a host that is cut off with its BMC is blocked, reported, and unblocked once its old VMs are gone', async (t) => {

@@ -80,7 +80,10 @@ export function oldCopiesWaitMs(host: string, { stored }: World): number {
 /** Whether the VMs of the finding's host need an operator, or may soon, so that no all-clear may be sent. */
 export function isVmAlert({ level, code, why }: Finding): boolean {
 	if (level === levels.warning)
-		return code === 'vms-run-twice' || (code === 'host-blocked' && why.clean_up === 'awaited');
+		return (
+			code === 'vms-run-twice' ||
+			(code === 'host-blocked' && (why.clean_up === 'awaited' || !!why.powering_off))
+		);
 	return code === 'vms-stopped' || code === 'vms-down' || recoveryFailureCodes.includes(code);
 }
 

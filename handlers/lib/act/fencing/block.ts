@@ -30,7 +30,7 @@ import type { Ceph } from '../../io/ceph/ceph.ts';
 import { deleteAnnotation, updateAnnotation, updateClosedIncident } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
 import { reasons } from '../../messages/reasons.ts';
-import type { Block } from '../../model/annotations.ts';
+import type { Block } from '../../model/block.ts';
 import type { FenceJob } from '../../model/fencing-job.ts';
 import type { Incident } from '../../model/incident.ts';
 import type { Evacuation } from '../../model/openstack.ts';

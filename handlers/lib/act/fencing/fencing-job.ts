@@ -8,12 +8,14 @@ import type { FencingJob } from '../../model/fencing-job.ts';
 import { runBlockRound } from './block.ts';
 import { runFencingRound } from './fencing-round.ts';
 import { runForceDownJob } from './force-down.ts';
+import { runPendingPowerOff } from './pending-power-off.ts';
 import { recordUnlessRefuted, roundBeforeRecord } from './record-return.ts';
 import { runRefenceRound } from './refence.ts';
 import { runStormRound } from './storm-round.ts';
 
 export function runFencingJob(job: FencingJob, context: Context): Promise<void> {
 	if (job.kind === 'force-down') return runForceDownJob(job, context);
+	if (job.kind === 'finish-power-off') return runPendingPowerOff(job, context);
 	if (job.kind === 'refence' && job.round === roundBeforeRecord)
 		return recordUnlessRefuted(job, context, (round, reading) =>
 			runRefenceRound(round, context, reading),

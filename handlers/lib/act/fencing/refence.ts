@@ -234,7 +234,7 @@ async function readObjection({ incident, earlyReturn }: StepOf<'refence'>, conte
 	// The round's process does not know of an earlier objection, and could power off a host that the
 	// objection has left running. So the decision is left to that process only if there was no
 	// objection, or if we have forced the host down. In that case only `forced_down` counts anyway.
-	const mayWait = !wasLeftOn || incident.nova?.down_at !== undefined;
+	const mayWait = !wasLeftOn || (incident.nova?.down_at !== undefined && !incident.nova.up_at);
 	const awaitsNova = isSlow && mayWait && objection === reasons.serviceUnknown;
 	return { objection: awaitsNova ? null : objection, awaitsNova };
 }

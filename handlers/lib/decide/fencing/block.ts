@@ -13,7 +13,7 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
-import type { Block } from '../../model/annotations.ts';
+import type { Block } from '../../model/block.ts';
 import {
 	closedIncidentsOf,
 	finalStatuses,
@@ -167,10 +167,6 @@ export const newBlock = (last: Block | null, address: string, { opened_at }: Inc
 	opened_at,
 	...(last?.confirmed_at !== undefined && { confirmed_at: last.confirmed_at }),
 });
-
-/** Whether Ceph has had the block, and lost it without our lifting it. */
-export const isLostFromBlocklist = ({ confirmed_at, listed }: Block): boolean =>
-	confirmed_at !== undefined && listed === false;
 
 /**
  * Returns a new record for each monitored host that is on Ceph's blocklist but has no record in KV,

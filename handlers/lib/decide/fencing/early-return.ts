@@ -3,10 +3,8 @@
  * host that is forced down even if it runs again, so the VMs of a host that boots early can run
  * twice. This file detects such an "early return", and records what is done about it in the KV key
  * `early-return/<host>/`. `decide/refence.ts` decides whether the host may be powered off again,
- * which is called a refence.
- *
- * Clearing `forced_down` is no alternative to that power-off. Nova refuses to clear it once a VM
- * has moved, and before that, clearing it makes the evacuation fail for good.
+ * which is called a refence. Only where that cannot be done is `forced_down` cleared, because Nova
+ * refuses that once a VM has moved, and before that, it makes the evacuation fail.
  */
 
 import type { EpochMs } from '../../base/time.ts';
@@ -159,7 +157,7 @@ export function powerOffObjection(
 	if (status === null) return reasons.evacuationUnknown;
 	if (finalStatuses.includes(status)) return reasons.evacuationOver;
 	// We have forced the host down. If Nova no longer shows that, someone has returned it to service.
-	if (nova?.down_at !== undefined) {
+	if (nova?.down_at !== undefined && nova.up_at === undefined) {
 		if (service === null) return reasons.serviceUnknown;
 		return service.isForcedDown ? null : reasons.inServiceAgain;
 	}

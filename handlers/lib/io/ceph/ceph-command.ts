@@ -13,6 +13,9 @@ import {
 	type CephAccess,
 	type CephRequest,
 	parseCephStatus,
+	parseMonitorAddresses,
+	parseNodes,
+	parseOsdAddresses,
 	parseOsdDump,
 	parseQuorumStatus,
 	parseSessionsOf,
@@ -122,6 +125,24 @@ async function readClients(ceph: RunCeph, access: CephAccess): Promise<CephAnswe
 	};
 }
 
+/** A daemon in a container may have another name than its host, or another address than its host's agent. */
+async function readDaemons(ceph: RunCeph): Promise<CephAnswer> {
+	const [osdDump, monDump, nodes] = await Promise.all([
+		readJson(ceph, 'osd', 'dump'),
+		readJson(ceph, 'mon', 'dump'),
+		readJson(ceph, 'node', 'ls'),
+	]);
+	const daemons = [
+		...parseOsdAddresses(...osdDump).osds,
+		...parseMonitorAddresses(...monDump).mons,
+	];
+	const endpoints = daemons.flatMap(({ public_addrs }) => public_addrs.addrvec);
+	return {
+		addresses: [...new Set(endpoints.map(({ addr }) => ipOf(addr)))],
+		hostnames: [...new Set(Object.values(parseNodes(...nodes)).flatMap(Object.keys))],
+	};
+}
+
 /** Throws unless Ceph can write to all its placement groups. */
 async function testHealth(ceph: RunCeph): Promise<CephAnswer> {
 	const { health, mgrmap, pgmap } = parseCephStatus(...(await readJson(ceph, 'status')));
@@ -144,6 +165,7 @@ export async function answerCephRequest(
 	now: EpochMs,
 ): Promise<CephAnswer> {
 	if (request.action === 'clients') return readClients(ceph, request.access);
+	if (request.action === 'daemons') return readDaemons(ceph);
 	if (request.action === 'test-health') return testHealth(ceph);
 	return { addresses: await applyToBlocklist(request, ceph, now) };
 }

@@ -11,6 +11,8 @@ import { executablePath } from '../executable-path.ts';
 export interface CephAnswer {
 	readonly addresses: readonly string[];
 	readonly sessions?: readonly CephSession[];
+	/** Only the action `daemons` has these. */
+	readonly hostnames?: readonly string[];
 	/**
 	 * The monitors have only just formed their quorum, and clients may still be looking for one of
 	 * them. A session that is listed exists, but a missing one proves nothing.
@@ -22,8 +24,8 @@ export type CephResult =
 	({ readonly ok: true } & CephAnswer) | { readonly ok: false; readonly error: string };
 
 /**
- * `clients` returns the addresses from which VMs use Ceph. `test-health` fails unless Ceph can write.
- * The other actions return the addresses that are blocked afterwards. It never rejects.
+ * `clients` returns the addresses from which VMs use Ceph, and `daemons` those of Ceph's own daemons.
+ * `test-health` fails unless Ceph can write. The other actions return the addresses that are blocked afterwards. It never rejects.
  */
 export type Ceph = (action: CephRequest['action'], address?: string) => Promise<CephResult>;
 

@@ -3,7 +3,7 @@
 import { wasMasakariNeverNotified } from '../../decide/fencing/block.ts';
 import { storedHeartbeats } from '../../decide/host/heartbeats.ts';
 import { unreturnedIncident } from '../../decide/incident/return-to-service.ts';
-import type { Block } from '../../model/annotations.ts';
+import type { Block } from '../../model/block.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import type { Stored } from '../../model/world.ts';
 import { hadNoVms } from './empty-hosts.ts';

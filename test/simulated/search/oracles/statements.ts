@@ -97,8 +97,10 @@ function excusesFor(world: World, name: string, host: string, { code, text }: St
 			name === 'all-clear-despite-old-copies' &&
 			history('blocked', host).isTrue &&
 			!history('reachable', host).isTrue &&
-			world.events.findLast(({ level, hosts }) => level === 'critical' && hosts.includes(host))
-				?.kind === 'host-waits',
+			// The end of a group's outage does not end the page about one host's duplicates.
+			(text.startsWith('The outage of') ||
+				world.events.findLast(({ level, hosts }) => level === 'critical' && hosts.includes(host))
+					?.kind === 'host-waits'),
 		acknowledged: () =>
 			name === 'all-clear'
 				? history('acknowledged', host).was(downSeconds)

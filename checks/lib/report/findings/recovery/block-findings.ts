@@ -1,16 +1,18 @@
 /** The findings about blocks in Ceph: hosts that run while blocked, and the fencing check's. */
 
-import { isAboutToBeLifted, isLostFromBlocklist } from '#core/decide/fencing/block.ts';
+import { isAboutToBeLifted } from '#core/decide/fencing/block.ts';
 import {
 	hostIpIn,
 	hostsThatCannotBlocklist,
 	unknownClients,
 } from '#core/decide/fencing/block-address.ts';
+import { isBeingPoweredOff } from '#core/decide/fencing/pending-power-off.ts';
 import { keepsSendingHeartbeats } from '#core/decide/host/heartbeats.ts';
 import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import { isUpInCatalog } from '#core/decide/host/signs-of-life.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import type { Annotations } from '#core/model/annotations.ts';
+import { isLostFromBlocklist } from '#core/model/block.ts';
 import { type CephSession, sessionsWithRight } from '#core/model/ceph-caps.ts';
 import type { Snapshot } from '#core/model/kv.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
@@ -36,7 +38,7 @@ function cleanUpOf(host: string, { stored, now }: World): 'done' | 'awaited' | n
  * that is back before its notification is left out, because its block is lifted shortly. Also reports
  * the blocks of evacuated hosts that Ceph has lost.
  */
-export function blockedHostFindings({ hosts, world }: Plan): Finding[] {
+export function blockedHostFindings({ hosts, view, world }: Plan): Finding[] {
 	const { stored, snapshots } = world;
 	return Object.entries(stored.annotations.blocked).flatMap(([name, { value }]): Finding[] => {
 		const { address } = value;
@@ -51,6 +53,7 @@ export function blockedHostFindings({ hosts, world }: Plan): Finding[] {
 			...(!mayHaveLostVms(name, value, stored) && { unreported: true as const }),
 			...(isUnconfirmed && { unconfirmed: true as const }),
 		};
+		const isPoweredOff = value.power_off?.sent_at !== undefined && !value.is_cleaned_up;
 		const all = Object.values(snapshots);
 		const { upDespiteConsul, verdict = 'none', incident } = hosts.get(name) ?? {};
 		const isUp = upDespiteConsul
@@ -60,10 +63,13 @@ export function blockedHostFindings({ hosts, world }: Plan): Finding[] {
 		const isLiftedSoon = verdict === 'none' && isAboutToBeLifted(name, value, world);
 		const clean_up = (verdict === 'none' || value.is_cleaned_up) && cleanUpOf(name, world);
 		// Without old copies it harms nobody, but only for as long as Nova sends it no VMs.
-		const level = clean_up && !value.is_schedulable ? levels.warning : levels.critical;
+		const isHarmless = clean_up && !value.is_schedulable;
+		const needsNoOperator = isHarmless || isBeingPoweredOff(name, view.hosts.get(name), world);
+		const level = needsNoOperator ? levels.warning : levels.critical;
 		const ofRunning = finding('host-blocked', level, {
 			...facts,
 			...(clean_up && { clean_up }),
+			...(!clean_up && needsNoOperator && { powering_off: true as const }),
 			...(value.is_schedulable && { schedulable: true as const }),
 		});
 		const hostsAtAddress = all.flatMap((snapshot) =>
@@ -73,10 +79,16 @@ export function blockedHostFindings({ hosts, world }: Plan): Finding[] {
 		);
 		return [
 			...(isRunning && !isLiftedSoon ? [ofRunning] : []),
-			// While it has an incident, that names the block.
-			...(isRunning || incident
+			// While it has an incident, that names the block, but not its later power-off.
+			...(isRunning || (incident && !isPoweredOff)
 				? []
-				: [finding('host-blocked', levels.warning, { ...facts, down: true })]),
+				: [
+						finding('host-blocked', levels.warning, {
+							...facts,
+							down: true,
+							...(isPoweredOff && { powered_off: true }),
+						}),
+					]),
 			...hostsAtAddress.map((hostAtAddress) =>
 				finding('host-blocked', levels.critical, { name: hostAtAddress, address, meant_for: name }),
 			),

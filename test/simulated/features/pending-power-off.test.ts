@@ -1,0 +1,92 @@
+/** A host that is evacuated behind Ceph's blocklist gets its power-off once its BMC answers (I13). */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { maintenance } from '#cli/operate/overrides.ts';
+import { returnHost } from '#cli/operate/return.ts';
+import { status } from '#cli/operate/status/command.ts';
+import { startCloud } from './operated-cloud.ts';
+
+type Story = Awaited<ReturnType<typeof startCloud>>;
+
+/** The first run of the fencing check has shown Ceph's clients by then. */
+const [failsAt, backAt] = [320, 920];
+
+/** n01 fails together with its BMC, which answers again at `bmcBackAt`. Returns once its VMs have moved. */
+async function afterBlock(fail: (story: Story) => unknown, bmcBackAt = backAt) {
+	const story = await startCloud({ features: ['block'] });
+	const { cloud, own, until } = story;
+	const isSilent = () => cloud.time.seconds >= failsAt && cloud.time.seconds < bmcBackAt;
+	cloud.power.bmcReading = (host) => (host === 'n01' && isSilent() ? 'nothing' : 'on');
+	fail(story);
+	await until(() => own.every(({ host }) => host !== 'n01'));
+	assert.ok(cloud.ceph.isBlocked('n01'));
+	return story;
+}
+
+const cutOff =
+	(until: number) =>
+	({ cloud }: Story) =>
+		cloud.networks.cut('n01', failsAt, until);
+
+test('a blocked host that comes back with its duplicate VMs is powered off, once, and can be returned', async () => {
+	const { cloud, run, until, wait, copies, events, pages } = await afterBlock(cutOff(backAt));
+	assert.deepEqual(copies(), [2, 2]);
+	await until(() => copies().join() === '1,1');
+	assert.ok(cloud.time.seconds < backAt + 180, `${cloud.time.seconds} s`);
+	await wait(300);
+	const { text } = await run(status);
+	assert.doesNotMatch(text, /CRITICAL/);
+	assert.ok(cloud.kv.read('hosts/n01'), 'the power-off belongs to the same outage');
+	assert.deepEqual([pages(), events.at(-1)?.level], [[], 'warning']);
+	assert.match(events.at(-1)?.text ?? '', /has powered it off.*hostmonitor return n01 --power-on/);
+	assert.ok((await run(returnHost, 'n01 --power-on')).ok);
+	await wait(1200);
+	assert.deepEqual(
+		[
+			cloud.nova.isSchedulable('n01'),
+			cloud.masakari.rows.filter(({ event }) => event === 'STOPPED').length,
+		],
+		[true, 1],
+	);
+});
+
+test('a blocked host that stays cut off is powered off once its BMC has said on for the time of a boot', async () => {
+	const { until, copies } = await afterBlock(cutOff(Infinity));
+	await until(() => copies().join() === '1,1');
+});
+
+const reasonsToKeepPower: Readonly<Record<string, (story: Story) => unknown>> = {
+	'runs an OSD': ({ cloud }) => cloud.ceph.hostsWithDaemons.add('n01'),
+	'is in maintenance': ({ run }) => run(maintenance, 'n01 --reason switch'),
+	'may run an OSD, because Ceph does not answer': ({ cloud }) =>
+		Object.assign(cloud.ceph, { isAway: true }),
+};
+
+for (const [what, prepare] of Object.entries(reasonsToKeepPower))
+	test(`a blocked host that ${what} keeps its power, and pages`, async () => {
+		const story = await afterBlock(cutOff(backAt));
+		await prepare(story);
+		await story.wait(2400);
+		assert.deepEqual([story.copies(), [...story.cloud.power.poweredOff]], [[2, 2], []]);
+		assert.ok(story.pages().some(({ code }) => code === 'host-blocked'));
+	});
+
+test('a blocked host that boots after a power cut keeps its power', async () => {
+	const { cloud, wait } = await afterBlock(({ cloud }) => {
+		cloud.machine('n01').bootSeconds = 480;
+		cloud.machine('n01').fail('off', failsAt, backAt);
+	});
+	await wait(3000);
+	assert.deepEqual([cloud.machine('n01').state, [...cloud.power.poweredOff]], ['running', []]);
+});
+
+test('a blocked host that somebody starts for its repair hours later keeps its power', async () => {
+	const repairAt = 3 * 3600;
+	const { cloud, wait } = await afterBlock(
+		({ cloud }) => cloud.machine('n01').fail('hung', failsAt),
+		repairAt,
+	);
+	await wait(repairAt + 1800);
+	assert.deepEqual([...cloud.power.poweredOff], []);
+});
