@@ -8,8 +8,12 @@ type CheckedBmcs = Awaited<ReturnType<typeof checkBmcsOf>>;
 
 interface BmcReader {
 	readonly check: (hosts: readonly string[]) => Promise<CheckedBmcs>;
-	/** Asks the BMCs only whose they are, until `stop` is aborted. That needs neither a fence agent nor a lock. */
-	readonly identify: (hosts: readonly string[], stop: AbortSignal) => Promise<BmcOwners>;
+	/** Asks the BMCs whose they are, and whether they are on, until `stop` is aborted. That needs neither a fence agent nor a lock. */
+	readonly identify: (
+		hosts: readonly string[],
+		stop: AbortSignal,
+		onPowerOn: (host: string) => void,
+	) => Promise<BmcOwners>;
 }
 
 /** Hosts that have stayed at rest have no entry in the result. */
@@ -33,12 +37,15 @@ export async function readInTurns(
 			stop.abort();
 		return checked;
 	};
-	// A power-off relies on the last comparison of identities, so no BMC rests from that.
-	const [first, owners] = await Promise.all([checkDue(), identify([...resting], stop.signal)]);
-	const suspects = order.filter(
-		(host) =>
-			resting.has(host) && (stop.signal.aborted || hasChangedIdentity(host, owners, healthy)),
-	);
+	// A false "off" shows only while its host is up, so no BMC rests from the question for its power.
+	const poweredOn = new Set<string>();
+	const [first, owners] = await Promise.all([
+		checkDue(),
+		identify([...resting], stop.signal, (host) => poweredOn.add(host)),
+	]);
+	const mayRest = (host: string) =>
+		!stop.signal.aborted && poweredOn.has(host) && !hasChangedIdentity(host, owners, healthy);
+	const suspects = order.filter((host) => resting.has(host) && !mayRest(host));
 	if (suspects.length === 0) return first;
 	const second = await check(suspects);
 	// The BMC of another host counts as found even if no time is left to read it.

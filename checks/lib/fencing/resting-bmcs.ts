@@ -1,7 +1,8 @@
 /**
  * Decides which BMCs a run of the fencing check leaves at rest. A reading starts a fence agent, and
  * takes a lock in KV, so a large cloud's healthy BMCs take turns. A BMC rests only on this controller's record of a
- * flawless reading. Without that record it is read.
+ * flawless reading. Without that record it is read. A BMC at rest is still asked for its identity and its
+ * power in each run, without an agent (`read-in-turns.ts`).
  */
 
 import * as shape from '#core/base/shape.ts';
@@ -20,11 +21,9 @@ export const healthyBmcsShape = shape.recordOf(
 	}),
 );
 
-/** In a cloud of up to this many hosts, no BMC rests. */
-const maxHostsWithoutTurns = 50;
-/** Each run reads one in this many healthy BMCs, and at least `minTurnSize`. */
+/** Each run reads one in this many healthy BMCs, and at least `minTurnSize`. If that is half of all, none rests. */
 const turnsPerRound = 20;
-const minTurnSize = 25;
+const defaultMinTurnSize = 25;
 /** An older reading is repeated even out of turn, as after the check was stopped. */
 const maxReadingAgeMs = 2 * 3_600_000;
 /** This many healthy BMCs that fail in one turn suggest a common cause, such as a switch or a password. */
@@ -45,19 +44,18 @@ interface Circumstances {
 	readonly vectors: ReadonlyMap<string, Vector>;
 	readonly self: string;
 	readonly now: EpochMs;
+	readonly minTurnSize?: number | undefined;
 }
 
 /** Returns the hosts whose BMCs this run need not read. */
 export function restingHosts(
 	hosts: ReadonlySet<string>,
 	healthy: HealthyBmcs,
-	{ stored, vectors, self, now }: Circumstances,
+	{ stored, vectors, self, now, minTurnSize = defaultMinTurnSize }: Circumstances,
 ): ReadonlySet<string> {
-	if (hosts.size <= maxHostsWithoutTurns) return new Set();
+	if (hosts.size <= 2 * minTurnSize) return new Set();
 	const progress = stored.annotations['bmcs-read'][self]?.value;
 	const reports = Object.values(stored.bmcs).map(({ value }) => value.faults);
-	// Without a verified identity, a BMC of another host shows only while that host is off.
-	const isAnyHostDown = [...vectors.values()].some(isDownAnywhere);
 	const candidates = [...hosts].sort().flatMap((host, i) => {
 		const last = healthy[host];
 		const mayRest =
@@ -66,8 +64,7 @@ export function restingHosts(
 			progress?.read[host] === true &&
 			// A fault gives an alert only once all controllers have found it.
 			!reports.some((faults) => faults[host]) &&
-			!isDownAnywhere(vectors.get(host)) &&
-			(last.identity === 'own' || !isAnyHostDown);
+			!isDownAnywhere(vectors.get(host));
 		return mayRest ? { host, at: last.at, turn: i % turnsPerRound } : [];
 	});
 	// Neighbours by name get different turns, so that each turn has BMCs of every rack.

@@ -43,7 +43,7 @@ const backSummaries: Partial<Record<Code, string>> = {
 	'hub-unreadable': "This controller can use Consul's KV again",
 	'network-unreadable': 'The working controllers can query Consul on all networks again',
 	'no-reserved-host': 'No segment lacks a reserved host, and no host that is reserved now is down',
-	'bmc-foreign': "No host in service has another machine's BMC in fencing.yaml any more",
+	'bmc-foreign': 'No host in service is known to have a wrong BMC any more',
 	'controller-cannot-notify': 'The working controllers can notify Masakari again',
 	'bmc-unreadable': 'No host in service is known to have an unusable BMC any more',
 	'ceph-unreadable': 'The check fencing no longer fails to query Ceph',

@@ -14,7 +14,6 @@ import { hostsCountedInRateLimit } from './gates/storm.ts';
 import { sharedAddresses } from './host/crash-kernel.ts';
 import { controllersWithoutNova, summarizeNova } from './host/heartbeats.ts';
 import { listedHashes } from './host/listed-by-nova.ts';
-import { foreignBmcOwners } from './host/vote.ts';
 import { unpairedNames } from './network/masakari-names.ts';
 
 function once<T>(compute: () => T): () => T {
@@ -30,7 +29,7 @@ function once<T>(compute: () => T): () => T {
  * this function again for a copy of the world that has other readings or records.
  */
 export function withSharedFacts(world: World): SharedWorld {
-	const { settings, stored, snapshots, services, masakari, self } = world;
+	const { settings, stored, snapshots, services, masakari } = world;
 	const nova = once(() => summarizeNova(services, world));
 	const shared = {
 		nova,
@@ -40,7 +39,6 @@ export function withSharedFacts(world: World): SharedWorld {
 		rateLimitedHosts: once(() => hostsCountedInRateLimit(world)),
 		stoppedNotifications: once(() => stoppedNotificationsByHost(world)),
 		unpairedNames: once(() => unpairedNames(masakari?.ok ? masakari.hosts : new Map(), snapshots)),
-		foreignBmcOwners: once(() => foreignBmcOwners(stored, self)),
 		// These are returns from a held outage, and not the early returns of fenced hosts.
 		recordedReturns: once(() => recordedReturns(world)),
 		sharedAddresses: once(() => sharedAddresses(world)),

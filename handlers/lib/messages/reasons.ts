@@ -4,6 +4,7 @@
  * never parsed.
  */
 
+import type { WrongBmcFacts } from '../model/kv.ts';
 import type { SegmentHost } from '../model/openstack.ts';
 import {
 	countText,
@@ -35,10 +36,12 @@ export const reasons = {
 	// BMCs
 	noBmcEntry: 'no fence agent is configured for this host',
 	bmcUnreadable: (error: string) => `its BMC cannot be queried (${error})`,
-	bmcForeign: (owner?: string) =>
+	bmcWrong: ({ owner, isOwn }: WrongBmcFacts = {}) =>
 		owner === undefined
-			? "its BMC reported power off while the host was up, so it must be another host's BMC"
+			? `its BMC reported power off while the host was running, so ${isOwn ? 'its power status is wrong' : "it is stuck, or another host's"}`
 			: `its entry in fencing.yaml names the BMC of ${owner}`,
+	bmcLongSilent:
+		'its BMC reports power off, which confirms nothing: it had long been silent while the host ran, and has not reported power on since',
 	deviceBusy: 'its BMC or PDU was in use by another login',
 	outletOff: 'it is off while another outlet is on, so it may not feed this host',
 	requestWithdrawn: 'not sent, because a new observation no longer allowed it',

@@ -49,6 +49,11 @@ export const fencingTimers = {
 	powerRecheck: 10,
 	/** Most BMCs answer within this time. It limits optional readings, so a dead BMC costs little. */
 	bmcResponse: 3,
+	/**
+	 * A BMC that answers no controller for this long while its host runs must say "on" before its "off"
+	 * counts again. It is just below two intervals of the fencing check, so three runs in a row have failed.
+	 */
+	maxBmcSilence: 540,
 	/** Every network detects a power-off within this time. Until then `up` does not contradict it. */
 	powerOffDetection: 60,
 	/**

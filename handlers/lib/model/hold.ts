@@ -4,7 +4,7 @@
  */
 
 import type { EpochMs, Seconds } from '../base/time.ts';
-import type { Override } from './kv.ts';
+import type { Override, WrongBmcFacts } from './kv.ts';
 
 /** All gates, in the order in which they are evaluated and shown. `together` is the storm gate. */
 export const gateNames = [
@@ -57,8 +57,8 @@ export interface Causes {
 	/** The host was still down when this maintenance expired. */
 	overdue: { said: Override };
 	left: { networks: readonly string[] };
-	/** The host's BMC reports off while the host is up, so it belongs to another host. */
-	'bmc-foreign': { readonly owner?: string | undefined };
+	/** The host's BMC is another machine's, or has reported off while the host ran. */
+	'bmc-foreign': WrongBmcFacts;
 	/**
 	 * Other hosts failed at about the same time. `others` are the first few of them, and `power` is
 	 * the last reading of the held host's BMC.

@@ -6,6 +6,7 @@
 
 import { maxNameLength } from '../base/limits.ts';
 import * as shape from '../base/shape.ts';
+import type { EpochMs } from '../base/time.ts';
 
 /**
  * Free text from an operator. It is printed inside other lines, so it has no control characters.
@@ -89,14 +90,43 @@ export interface BmcFaults {
 	readonly faults: Readonly<Record<string, BmcFault>>;
 }
 
-export type BmcFault =
-	/**
-	 * It is another machine's: it has the identity of `owner`, which is a host or `unknownMachine`, or it
-	 * reported off while the host was up.
-	 */
-	| { readonly kind: 'foreign'; readonly owner?: string | undefined }
-	/** It does not answer, or something else would prevent a power-off. */
-	| { readonly kind: 'unusable'; readonly error: string };
+export type BmcFault = (WrongBmc | UnusableBmc) & {
+	/** Identifies the devices that the host's entry in the fencing file named at that time. */
+	readonly entry?: string | undefined;
+};
+
+/** A BMC whose answers are known to be false for its host. */
+export type WrongBmc = (
+	| /** It has the identity of `owner`, which is another host or `unknownMachine`. */
+	{ readonly kind: 'foreign'; readonly owner: string }
+	/** It has said "off" while the host ran. `isOwn`: it has that host's identity, so the entry is right. */
+	| { readonly kind: 'false-off'; readonly isOwn?: true | undefined }
+) & {
+	/** The BMC no longer answers this controller, which therefore cannot see the fault end. */
+	readonly isUnanswered?: true | undefined;
+};
+
+/** What holds and findings say of a wrong BMC. Without either fact, it has said "off", and has no known owner. */
+export interface WrongBmcFacts {
+	readonly owner?: string | undefined;
+	readonly isOwn?: true | undefined;
+}
+
+export const wrongBmcFacts = (wrong: WrongBmc): WrongBmcFacts =>
+	wrong.kind === 'foreign' ? { owner: wrong.owner } : { ...(wrong.isOwn && { isOwn: true }) };
+
+/** A BMC that does not answer, or for which something else would prevent a power-off. */
+export interface UnusableBmc {
+	readonly kind: 'unusable';
+	readonly error: string;
+	/** When it first failed to answer although its host was up. It has not said "on" since. */
+	readonly silentSince?: EpochMs | undefined;
+	/** That was still so `timers.maxBmcSilence` later. */
+	readonly isLongSilent?: true | undefined;
+}
+
+/** Why a BMC's "off" confirms nothing. `decide/host/bmc-trust.ts` has the rules. */
+export type BmcDistrust = WrongBmc | { readonly kind: 'long-silent' };
 
 /**
  * KV `notifiers/<controller>`: why this controller cannot notify Masakari. The key is absent while

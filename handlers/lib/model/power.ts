@@ -12,6 +12,8 @@ export type PowerReading =
 			readonly kind: 'error';
 			readonly error: string;
 			readonly isDeviceBusy?: true;
+			/** Only in the fencing check: the BMC has said "on", and it is the fallback that has failed. */
+			readonly source?: 'fallback';
 			/** The BMC has answered, and its entry in the fencing file has to change. */
 			readonly isInEntry?: true;
 	  };

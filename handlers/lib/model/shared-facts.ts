@@ -29,8 +29,6 @@ export interface SharedFacts {
 	readonly stoppedNotifications: () => ReadonlyMap<string, readonly NotificationRow[]>;
 	/** By short name, the hosts in Masakari that are paired with no host in Consul. */
 	readonly unpairedNames: () => ReadonlyMap<string, readonly string[]>;
-	/** For each host whose entry in the fencing file names another host's BMC, that other host. */
-	readonly foreignBmcOwners: () => ReadonlyMap<string, string>;
 	/** The names of the hosts whose return from a held outage has just been recorded. */
 	readonly recordedReturns: () => ReadonlySet<string>;
 	/** The IP addresses that the snapshots list for several hosts. */

@@ -1,7 +1,8 @@
 /** Builds the real `Context` of an executable, from its configuration. */
 
+import { openBmcRecords } from '../act/fencing/record-bmc.ts';
 import type { Context } from '../context.ts';
-import { foreignBmcOwners } from '../decide/host/vote.ts';
+import { distrustedBmcs } from '../decide/host/bmc-trust.ts';
 import { decideLoginNeed } from '../decide/needs.ts';
 import { hostsOfConsul } from '../decide/network/masakari-names.ts';
 import { openCeph } from '../io/ceph/ceph.ts';
@@ -51,6 +52,9 @@ export const novaLimits = {
 	now: Date.now,
 };
 
+/** `isCommand`: nothing is stored about BMCs, because a command may be a dry run, or run on no controller. */
+type Known = Partial<Omit<FencingInput, 'job'>> & { readonly isCommand?: true };
+
 /** The context of a real executable, with its configuration and Consul clients. */
 export interface OpenedContext extends Context {
 	readonly config: Config;
@@ -68,7 +72,7 @@ export async function openContext(
 	run: Run,
 	limits: RequestLimits,
 	{ config: file }: { readonly config?: string | undefined } = parseOptions(run.argv, {}).values,
-	known?: Omit<FencingInput, 'job'>,
+	known?: Known,
 ): Promise<OpenedContext> {
 	return openContextWith(() => loadConfig(configPath(file, run.env)), run, limits, known);
 }
@@ -78,7 +82,7 @@ export async function openContextWith(
 	load: () => Config | Promise<Config>,
 	{ env, signal, log }: Run,
 	limits: RequestLimits,
-	known: Omit<FencingInput, 'job'> = { knownHosts: [] },
+	known: Known = {},
 ): Promise<OpenedContext> {
 	const startedAt = systemClock.uptime();
 	const config = await load();
@@ -103,7 +107,7 @@ export async function openContextWith(
 	const neverAborted = allowManyListeners(new AbortController().signal);
 	// The hosts of the latest read of the networks, which are matched with those of the fencing file.
 	let knownHosts: ReadonlySet<string> = new Set(known.knownHosts);
-	let bmcOwners = new Map(Object.entries(known.bmcOwners ?? {}));
+	let distrusted = new Map(Object.entries(known.distrustedBmcs ?? {}));
 	const kv = openKv(hub, kvPrefix);
 	const uninterruptibleKv = openKv(openConsul(hubAddress, neverAborted), kvPrefix);
 	const locks = openDeviceLocks({ kv, uninterruptibleKv, clock: systemClock, self });
@@ -118,6 +122,19 @@ export async function openContextWith(
 		...novaLimits,
 		slowness: openSlownessRecord(config.cacheDir, 'nova'),
 	};
+	const entryIdOf = (host: string): string | undefined => fence.entryIdOf(host);
+	const records =
+		!known.isCommand && openBmcRecords({ uninterruptibleKv, self, fence: { entryIdOf } });
+	const fence = openFence(
+		config.fencingFile,
+		{ timeoutMs: fenceTimeoutMs, signal },
+		() => knownHosts,
+		{
+			locks,
+			cacheDir: config.cacheDir,
+			trust: { distrustOf: (host) => distrusted.get(host), ...records },
+		},
+	);
 	return {
 		config,
 		consulAgentOf,
@@ -146,7 +163,7 @@ export async function openContextWith(
 			const reads = await readNetworks(consulAgentOf, self, settings, { stored, only, before });
 			if (config.fencingFile === undefined) return reads;
 			knownHosts = hostsOfConsul({ reads, stored });
-			bmcOwners = foreignBmcOwners(stored, self);
+			distrusted = distrustedBmcs(stored, self);
 			return reads;
 		},
 		readReachChecks: (network, hostNames) =>
@@ -160,15 +177,11 @@ export async function openContextWith(
 			}),
 		}),
 		requestStartDeadline: startedAt + limits.requestStartSeconds,
-		fence: openFence(config.fencingFile, { timeoutMs: fenceTimeoutMs, signal }, () => knownHosts, {
-			locks,
-			cacheDir: config.cacheDir,
-			ownerOfForeignBmc: (host) => bmcOwners.get(host),
-		}),
+		fence,
 		startFencingProcess: (job, waitMs) =>
 			startFencingProcess(
 				config.file,
-				{ job, knownHosts: [...knownHosts], bmcOwners: Object.fromEntries(bmcOwners) },
+				{ job, knownHosts: [...knownHosts], distrustedBmcs: Object.fromEntries(distrusted) },
 				waitMs,
 			),
 		...(config.fencingFile && { ceph: openCeph(config.fencingFile, signal) }),

@@ -5,8 +5,11 @@
  */
 
 import * as shape from '../base/shape.ts';
+import { mapValues } from '../codecs/codec.ts';
 import type { FencingJob } from '../model/fencing-job.ts';
 import { healthShape } from '../model/health.ts';
+import { unknownMachine } from '../model/identity.ts';
+import type { BmcDistrust } from '../model/kv.ts';
 import { parserOf } from './parse.ts';
 
 const roundKeys = { host: shape.name, openedAt: shape.epochMs, round: shape.count };
@@ -30,13 +33,23 @@ const inputShape = shape.object({
 	job: jobShape,
 	/** The hosts that are matched with the names in the fencing file. */
 	knownHosts: shape.listOf(shape.string),
-	/** By host whose entry in the fencing file names the BMC of another host, that other host. */
-	bmcOwners: shape.optional(shape.recordOf(shape.string)),
+	/** By host, why its BMC's "off" confirms nothing. */
+	distrustedBmcs: shape.optional(
+		shape.recordOf(
+			shape.object({
+				kind: shape.oneOf('foreign', 'false-off', 'long-silent'),
+				owner: shape.optional(shape.string),
+				isOwn: shape.optional(shape.boolean),
+			}),
+		),
+	),
 });
 
-export type FencingInput = Omit<shape.TypeOf<typeof inputShape>, 'job'> & {
+export interface FencingInput {
 	readonly job: FencingJob;
-};
+	readonly knownHosts: readonly string[];
+	readonly distrustedBmcs?: Readonly<Record<string, BmcDistrust>>;
+}
 
 function decodeJob(encoded: EncodedJob): FencingJob {
 	const { kind, host, openedAt, round, next, vector, alongWith } = encoded;
@@ -62,8 +75,15 @@ function encodeJob(committed: FencingJob): EncodedJob {
 const parseInput = parserOf('fencing-input', inputShape);
 
 export function parseFencingInput(json: unknown, source: string): FencingInput {
-	const input = parseInput(json, source);
-	return { ...input, job: decodeJob(input.job) };
+	const { job, knownHosts, distrustedBmcs } = parseInput(json, source);
+	const distrusted =
+		distrustedBmcs &&
+		mapValues(
+			distrustedBmcs,
+			({ kind, owner = unknownMachine, isOwn }): BmcDistrust =>
+				kind === 'foreign' ? { kind, owner } : { kind, ...(isOwn && { isOwn }) },
+		);
+	return { job: decodeJob(job), knownHosts, ...(distrusted && { distrustedBmcs: distrusted }) };
 }
 
 export const fencingInputText = (input: FencingInput): string =>

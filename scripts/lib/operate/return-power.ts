@@ -8,7 +8,6 @@ import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
-import { foreignBmcOwners } from '#core/decide/host/vote.ts';
 import { countOldCopies, isAnyVmMoving } from '#core/decide/incident/evacuations.ts';
 import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import { readStored } from '#core/kv/store.ts';
@@ -17,6 +16,7 @@ import { isEvacuating } from '#core/model/incident.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
 import { readAllVms } from '#core/observe/nova.ts';
+import { bmcFault } from '#core/vms/decide/bmc-faults.ts';
 import { isLostNotification } from '#core/vms/restart/masakari-work.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { lostEvacuationRefusal } from './return-lost.ts';
@@ -46,15 +46,15 @@ const wait = (why: string): PowerStep => ({ kind: 'wait', why });
 const refuse = (why: string): PowerStep => ({ kind: 'refuse', why });
 
 const foreignBmcText =
-	'its BMC in fencing.yaml may belong to another machine. Check that entry, and start the host by hand.';
+	'its BMC in fencing.yaml may belong to another machine, or have a wrong power status. Check that entry, and start the host by hand.';
 
 /** Whether a fencing check, or a reading during the recovery, has cast doubt on the host's BMC. */
-function mayHaveForeignBmc(host: string, { stored, self }: World): boolean {
+function mayHaveForeignBmc(host: string, world: World): boolean {
+	const { stored } = world;
 	return (
 		unreturnedIncident(host, stored)?.fencing?.doubt !== undefined ||
 		stored.annotations['early-return'][host]?.value.doubt === true ||
-		foreignBmcOwners(stored, self).has(host) ||
-		Object.values(stored.bmcs).some(({ value }) => value.faults[host]?.kind === 'foreign')
+		(bmcFault(host, world)?.kind ?? 'unusable') !== 'unusable'
 	);
 }
 
@@ -162,7 +162,7 @@ export async function takePowerStep(
 	const refusal = switchingRefusal(host, world) ?? lostEvacuationRefusal(host, world);
 	if (refusal !== null) return refuse(refusal);
 
-	const power = await operator.fence.readPower(host);
+	const power = await operator.fence.readPower(host, undefined, { needsProof: false });
 	if (power.kind === 'error') return wait(`its BMC cannot be read (${power.error}).`);
 	// A power-on can work although the fence agent has reported an error.
 	const mayBoot = starting.get(host) === 'was-off' || (isUpNowhere(vector) && !needsPowerCycle);

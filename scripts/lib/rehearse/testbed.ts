@@ -72,7 +72,7 @@ export class Testbed {
 		cloud.power.hasEntry = () => !hasNoBmcs(input);
 		cloud.power.bmcReading = (host, controller) => {
 			const faults = stored.bmcs[controller]?.value.faults;
-			if (faults?.[host]?.kind === 'foreign') return 'off';
+			if (faults?.[host] && faults[host].kind !== 'unusable') return 'off';
 			const isBroken = faults
 				? Object.hasOwn(faults, host)
 				: input.hostsWithBrokenBmc.includes(host);

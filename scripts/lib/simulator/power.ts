@@ -3,7 +3,7 @@
  * wrong, and its heartbeats in Nova. A host can also have a switched PDU as its BMC's fallback.
  */
 
-import type { Outlet } from '#core/io/fence/power-control.ts';
+import type { Outlet } from '#core/io/fence/guarded-outlets.ts';
 import type { Nova } from '#core/io/openstack/nova-client.ts';
 import type { BmcAnswer } from '#core/model/view.ts';
 import { assumedTimes } from './assumed-times.ts';
@@ -46,8 +46,12 @@ export class VirtualPower {
 	refusedLogins = 0;
 	/** By host, the other host whose BMC its fence agent reaches by mistake. */
 	readonly wrongBmcs = new Map<string, string>();
-	/** By host, when a check has read the identity of its BMC. */
-	readonly identifiedAt = new Map<string, number[]>();
+	/** Whether `fencing.yaml` has the hosts' identities. */
+	hasIdentities = true;
+	/** By host, the address in its entry, once an operator has changed that. */
+	readonly changedAddresses = new Map<string, string>();
+	/** The least number of healthy BMCs that a fencing check reads with their agents, if not the product's own. */
+	minTurnSize: number | undefined;
 	/** Hosts whose BMC acknowledges a power-off, and does nothing. */
 	readonly ignoringBmcs = new Set<string>();
 	/** Hosts whose BMC has carried out a power-off, even if they were off already. */
@@ -74,10 +78,12 @@ export class VirtualPower {
 	}
 
 	/** Returns the host whose identity the BMC in this host's entry reports. */
-	identify(target: string): string {
-		const earlier = this.identifiedAt.get(target) ?? [];
-		this.identifiedAt.set(target, [...earlier, this.#cloud.time.seconds]);
-		return this.wrongBmcs.get(target) ?? target;
+	identify(target: string): string | null {
+		return this.hasIdentities ? (this.wrongBmcs.get(target) ?? target) : null;
+	}
+
+	entryIdOf(host: string): string | undefined {
+		return this.hasEntry(host) ? (this.changedAddresses.get(host) ?? `bmc-${host}`) : undefined;
 	}
 
 	#cutPower(host: string, sentAt: number): void {
@@ -111,6 +117,9 @@ export class VirtualPower {
 				const kind = await request('status', limitMs);
 				return kind === 'nothing' ? { kind: 'error', error } : { kind };
 			},
+			// A GUID needs no login, and takes no time to speak of.
+			readOwner: async () =>
+				this.readingOf(target, controller) === 'nothing' ? null : this.identify(target),
 			switch: async (action, limitMs) => {
 				if (action === 'on') {
 					if ((await request('status', limitMs)) === 'nothing') return { ok: false, error };

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { nextBmcFaults } from '#checks/fencing/bmc-faults.ts';
 import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
-import { mergeBmcFaults } from '#checks/report/findings/protection/fencing-findings.ts';
 import {
 	cloudSizeFindings,
 	limitFindings,
@@ -210,9 +210,11 @@ test('while the ledger is full no host is protected, and a finding says why', ()
 });
 
 test('the faults of 5,000 BMCs fit into one KV value, and none is left out', () => {
-	const fault = { kind: 'unusable', error: 'the login was refused. '.repeat(10) } as const;
-	const faults = Object.fromEntries(hostNames(5000, 'w'.repeat(30)).map((host) => [host, fault]));
-	const stored = bmcFaultsCodec.encode(mergeBmcFaults(null, new Map(), faults));
+	const reading = { kind: 'error', error: 'the login was refused. '.repeat(10) } as const;
+	const readings = new Map(hostNames(5000, 'w'.repeat(30)).map((host) => [host, reading]));
+	const run = { readings, isUp: () => true, entryIdOf: () => 'e'.repeat(16), now: 2e12 };
+	const first = nextBmcFaults(null, run);
+	const stored = bmcFaultsCodec.encode(nextBmcFaults(first, { ...run, now: 3e12 }));
 	assert.equal(Object.keys(stored.faults).length, 5000);
 	assert.ok(Buffer.byteLength(JSON.stringify(stored)) < 512 * 1024);
 });

@@ -201,7 +201,11 @@ const obstacles: Readonly<Record<string, (each: Evacuating) => unknown>> = {
 		Object.assign(given.settings, { fencing: { ...powerOffFencing, mode: 'verify' } }),
 	'the hub needs it for its quorum': ({ given }) => Object.assign(given, { isQuorumTight: true }),
 	"its BMC is known to be another host's": ({ sandbox }) =>
-		putInKv(sandbox, 'bmcs/c1', parseBmcFaults.stringify({ faults: { n1: { kind: 'foreign' } } })),
+		putInKv(
+			sandbox,
+			'bmcs/c1',
+			parseBmcFaults.stringify({ faults: { n1: { kind: 'false-off' } } }),
+		),
 	'its BMC has reported off for a minute while it was up': async ({ sandbox, run, boot }) => {
 		sandbox.bmcs['n1'] = { power: 'off' };
 		// Its first seconds may be old gossip.

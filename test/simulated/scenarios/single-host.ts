@@ -403,9 +403,10 @@ const bmcFaults: readonly Scenario[] = [
 		...fencingScenario(
 			"is another host's",
 			{ poweredOff: ['n02'], isReported: false },
-			({ power }) => power.wrongBmcs.set('n01', 'n02'),
+			({ power }) => Object.assign(power, { hasIdentities: false }).wrongBmcs.set('n01', 'n02'),
 		),
-		// The other host is really off, and is recovered. The first one keeps running, and is not.
+		// Without identities nothing prevents that. The other host is really off, and is recovered.
+		// The first one keeps running, and is not.
 		expected: [['n02', 100, 60]],
 		forcedDown: ['n02'],
 	},

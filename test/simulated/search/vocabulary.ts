@@ -111,6 +111,15 @@ const verbs = {
 	'shut-down': { on: 'host', needs: 'running' },
 	'ceph-route-changes': { on: 'host', needs: 'running', requires: ['block'] },
 	'bmc-ignores': { on: 'host', lasts: [60, 900, 0.7], requires: ['fencing'] },
+	// It says "off", as some do after their own reset.
+	'bmc-stuck': {
+		on: 'host',
+		lasts: [60, 900, 0.7],
+		requires: ['fencing'],
+		playedWith: ['bmc-turns'],
+	},
+	// The BMCs of the step's host and of the next one get each other's address.
+	'bmcs-swap': { on: 'host', lasts: [60, 900, 0.7], requires: ['fencing'] },
 	'bmc-silent': { on: 'host', lasts: [15, 900, 0.6], requires: ['fencing'] },
 	'bmc-slow': { on: 'host', lasts: [60, 900, 0.7], seconds: [3, 8, 15], requires: ['fencing'] },
 

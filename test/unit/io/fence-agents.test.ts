@@ -6,10 +6,10 @@
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { readIpmiIdentity } from '#checks/fencing/ipmi.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { causeInAgentOutput, fenceCauses } from '#core/io/fence/failure-causes.ts';
 import { openFence } from '#core/io/fence/fence-agents.ts';
+import { readIpmiIdentity } from '#core/io/fence/ipmi.ts';
 import { inDirectory } from '#test/fixtures/samples/config.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { extendTimeouts } from '#test/support/timeouts.ts';
@@ -51,7 +51,7 @@ function fenceOf(
 	writeFileSync(file, JSON.stringify({ hosts: { n1: { agent, options } } }));
 	chmodSync(file, 0o600);
 	return openFence(file, { timeoutMs, signal }, undefined, {
-		ownerOfForeignBmc: () => owner || undefined,
+		trust: { distrustOf: () => (owner ? { kind: 'foreign', owner } : undefined) },
 	});
 }
 

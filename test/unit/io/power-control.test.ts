@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { DeviceLocks } from '#core/io/fence/device-queue.ts';
-import { type Outlet, powerControl } from '#core/io/fence/power-control.ts';
+import type { Outlet } from '#core/io/fence/guarded-outlets.ts';
+import { powerControl } from '#core/io/fence/power-control.ts';
 
 /** `dead` does not answer. `stuck` is on, and fails to switch. `shared` is also another host's. */
 type State = 'on' | 'off' | 'dead' | 'stuck' | 'shared';

@@ -187,7 +187,7 @@ test("recover promises no power-off through a BMC that is known to be another ho
 	await runOneCycle(sandbox);
 	assert.match(
 		await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption),
-		/^n1: its entry in fencing.yaml names the BMC of n2, .* Until then, n1 is not evacuated\.$/,
+		/^n1: its entry in fencing.yaml names the BMC of n2\. .* n1 is not evacuated\. .* with --is-off\.$/,
 	);
 });
 

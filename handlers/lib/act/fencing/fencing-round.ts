@@ -35,6 +35,7 @@ import type { PowerReading } from '../../model/power.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { World } from '../../model/world.ts';
 import { observe } from '../../observe/observe.ts';
+import { isAgentAnswering, recordWrongBmc } from './record-bmc.ts';
 
 /** Splits a job into one job for each host: the first host, and then those in `alongWith`. */
 export const jobsOfRound = (job: FenceJob): FenceJob[] =>
@@ -245,7 +246,8 @@ export async function runFencingRound(
 ): Promise<void> {
 	const { clock, fence, fenceEndDeadline } = context;
 	const fencingSettings = context.settings.fencing;
-	const incident = (await readStored(context)).incidents[job.host]?.value;
+	const stored = await readStored(context);
+	const incident = stored.incidents[job.host]?.value;
 	if (fencingSettings.mode === 'none' || !incident || !isCurrentRound(incident, job)) return;
 	if (job.action === 'power-off' && !(await powerOff(context, job, incident, mayPowerOff))) return;
 	// `readings` numbers the reading that is about to be made, and includes the consecutive readings
@@ -254,6 +256,10 @@ export async function runFencingRound(
 		const readAt = clock.uptime();
 		const renew = () => renewLease(context, job);
 		const reading = await whileLeased(context, renew, fence.readPower(job.host));
+		// The host may lose its last network, too. Nothing would then contradict this BMC any more.
+		const mayBeFalse = reading.kind === 'off' && !isUpNowhere(job.vector);
+		if (mayBeFalse && (await isAgentAnswering(job.host, stored, context)))
+			await recordWrongBmc(context, job.host, { kind: 'false-off' });
 		// This process reads no BMC after `fenceEndDeadline`, so a further reading must fit before it.
 		const hasTime = clock.uptime() + fencingSettings.timeoutMs / 1000 < fenceEndDeadline;
 		const continues = reading.kind === 'off' && readings < fencingSettings.readings && hasTime;

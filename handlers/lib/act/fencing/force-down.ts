@@ -26,7 +26,7 @@ import { readStored, updateIncident } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { ForceDownJob } from '../../model/fencing-job.ts';
-import type { Incident } from '../../model/incident.ts';
+import { type Incident, proofSourceOf } from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { World } from '../../model/world.ts';
 import { refreshHeartbeats } from '../../observe/observe.ts';
@@ -40,6 +40,7 @@ import {
 } from '../commit.ts';
 import { notStartedResult, recheckProof, type StartResult } from './fence.ts';
 import { makeRequestGuard, whileLeased } from './fencing-round.ts';
+import { recordWrongBmc } from './record-bmc.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
 
@@ -82,14 +83,18 @@ async function requestForceDown(
 }
 
 async function recordOutcome(
-	{ clock, uninterruptibleKv, log }: Context,
+	context: Context,
 	host: string,
 	openedAt: EpochMs,
 	outcome: ForceDownOutcome,
 ): Promise<void> {
-	await updateIncident(uninterruptibleKv, host, (current) =>
+	const { clock, uninterruptibleKv, log } = context;
+	const incident = await updateIncident(uninterruptibleKv, host, (current) =>
 		current.opened_at === openedAt ? withForceDownOutcome(current, outcome, clock.now()) : current,
 	);
+	// A `recover` ends the incident's doubt, and the heartbeats may stop while the host runs on.
+	if (outcome.kind === 'contradiction' && incident && proofSourceOf(incident) === 'bmc')
+		await recordWrongBmc(context, host, { kind: 'false-off' });
 	if (outcome.kind === 'down') log('info', journalTexts.forcedDown, { host });
 	else log('warn', journalTexts.notForcedDown, { host, reason: outcome.error });
 }

@@ -17,6 +17,7 @@ import type { PowerReading } from '../../model/power.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries, View } from '../../model/view.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
+import { wrongBmcOf } from '../host/bmc-trust.ts';
 import { suggestsPowerLoss } from '../host/boot.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { acceptsConnections } from '../host/outage.ts';
@@ -121,6 +122,7 @@ function votesOff(state: HostState | undefined): boolean | null {
  */
 export function isProvenOffInStorm(host: string, context: PlanContext): boolean {
 	if (context.states.get(host)?.power?.answer === 'on') return false;
+	if (wrongBmcOf(host, context.stored)) return false;
 	const others = otherViews(context).map(([, { hosts }]) => hosts.get(host));
 	const votes = [context.states.get(host), ...others].map(votesOff);
 	const votesFor = votes.filter((vote) => vote === true).length;
@@ -146,6 +148,7 @@ export function hasFreshPowerLossProof(
 	if (fencing.mode === 'none' || power?.answer !== 'off' || !isUpNowhere(vector)) return false;
 	// A host without power accepts no connection, so the BMC may belong to another host.
 	if (acceptsConnections(host, world)) return false;
+	if (wrongBmcOf(host, world.stored)) return false;
 	const isSinceFailure = failedSince !== null && power.firstAt >= failedSince;
 	return (
 		isSinceFailure && provesPowerOff('early', offReadingsInView(power, uptime), fencing.readings)

@@ -7,6 +7,7 @@
 import { type Incident, type NonPowerProof, nonPowerProofOf } from '../../model/incident.ts';
 import type { FencingMode } from '../../model/settings.ts';
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
+import { wrongBmcOf } from '../host/bmc-trust.ts';
 import { runsCrashKernel } from '../host/crash-kernel.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
 import { hasBlockProof } from './block.ts';
@@ -38,9 +39,11 @@ const sources: Readonly<Record<Proof, Source>> = {
 	// Ceph has the host's address on its blocklist, so the VMs cannot write.
 	block: hasBlockProof,
 	// Our fencing has read the BMC as off. In fencing mode `power-off`, we have powered the host off
-	// first.
-	'fencing-round': (facts, { settings: { fencing }, now }) =>
-		fencing.mode !== 'none' && nextFencingStep(facts, facts.incident, fencing, now) === 'proven',
+	// first. The BMC may have been found wrong since those readings.
+	'fencing-round': (facts, { settings: { fencing }, now, stored }) =>
+		fencing.mode !== 'none' &&
+		!wrongBmcOf(facts.host, stored) &&
+		nextFencingStep(facts, facts.incident, fencing, now) === 'proven',
 };
 
 /** Returns the proof that a failed host has now, or null if it has none. */

@@ -3,16 +3,19 @@
  * the device on which it is. `power-control.ts` decides in which order they are used.
  */
 
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { rekeyByHost } from '../../model/host-match.ts';
+import { digest } from '../../schema/files/config.ts';
 import {
 	addresslessDeviceIdOf,
 	addressOf,
 	type FenceAgent,
+	optionOf,
 } from '../../schema/files/fence-options.ts';
 import {
+	allAgentsOf,
 	type FenceAgents,
 	type HostFencing,
 	otherHostFinder,
@@ -20,8 +23,10 @@ import {
 } from '../../schema/files/fencing-file.ts';
 import { systemClock } from '../clock.ts';
 import { loadFencing } from '../config/load-config.ts';
+import { openBmcOwners } from './bmc-owner.ts';
 import type { DeviceLocks } from './device-queue.ts';
-import { type Fence, type Outlet, powerControl } from './power-control.ts';
+import type { BmcTrust, Outlet } from './guarded-outlets.ts';
+import { type Fence, powerControl } from './power-control.ts';
 import { withSystemOfHost } from './redfish.ts';
 import { readStatus, switchPower } from './run-fence-agent.ts';
 import type { FenceLimits } from './run-in-group.ts';
@@ -57,6 +62,16 @@ async function deviceIdOf(agent: FenceAgent, resolved: Map<string, Promise<strin
 	return createHash('sha256').update(id).digest('hex').slice(0, 16);
 }
 
+/** A new password or timeout reaches the same device, so only what selects an outlet is hashed. */
+function idOfEntry(entry: HostFencing): string {
+	const outlets = allAgentsOf(entry).map((agent) => [
+		basename(agent.agent),
+		addressOf(agent),
+		...['plug', 'systems_uri', 'target'].map((name) => optionOf(agent, name)),
+	]);
+	return digest(outlets);
+}
+
 /**
  * Returns a `Fence` that uses the agents in `file`. The file is read on first use.
  *
@@ -72,7 +87,7 @@ export function openFence(
 		readonly readsAllOutlets?: boolean;
 		readonly cacheDir?: string;
 		readonly locks?: DeviceLocks;
-		readonly ownerOfForeignBmc?: (host: string) => string | undefined;
+		readonly trust?: BmcTrust;
 	} = {},
 ): Fence {
 	let agents: FenceAgents | undefined;
@@ -85,7 +100,11 @@ export function openFence(
 	};
 	const resolvedNames = new Map<string, Promise<string>>();
 	let otherHostOf: ReturnType<typeof otherHostFinder> | undefined;
-	const outletOf = (entry: FenceAgent, entryOfHost: HostFencing): Outlet => {
+	const ownersOf = new WeakMap<FenceAgents, ReturnType<typeof openBmcOwners>>();
+	const outletOf = (
+		entry: FenceAgent,
+		{ host, entryOfHost, all }: Exclude<ReturnType<typeof findEntry>, string>,
+	): Outlet => {
 		const prepare = (limitMs: number) =>
 			withSystemOfHost(entry, { timeoutMs: limitMs, signal }, (agent) => {
 				otherHostOf ??= otherHostFinder(agents ?? new Map());
@@ -98,13 +117,19 @@ export function openFence(
 				const run = await prepare(limitMs);
 				return run.ok ? readStatus(run.agent, run.limits) : { kind: 'error', ...run.why };
 			},
+			readOwner: (limitMs) => {
+				const owners = ownersOf.get(all) ?? openBmcOwners(all);
+				ownersOf.set(all, owners);
+				return owners.readOwnerOfDevice(host, entry, { timeoutMs: limitMs, signal });
+			},
 			switch: async (action, limitMs) => {
 				const run = await prepare(limitMs);
 				return run.ok ? switchPower(run.agent, action, run.limits) : { ok: false, ...run.why };
 			},
 		};
 	};
-	const outletsOf = (host: string) => {
+	/** `all` has the entries of all hosts, under names that are spelled like this host's. */
+	const findEntry = (host: string) => {
 		if (file === undefined) return 'fencing is not configured';
 		try {
 			agents ??= loadFencing(
@@ -114,10 +139,20 @@ export function openFence(
 		} catch (error) {
 			return messageOf(error);
 		}
-		const found = agents.get(host) ?? byConsulName(agents).get(host);
-		if (found === undefined) return reasons.noBmcEntry;
-		const toOutlet = (entry: FenceAgent) => outletOf(entry, found);
-		return { primary: found.primary.map(toOutlet), fallback: found.fallback.map(toOutlet) };
+		const all = agents.has(host) ? agents : byConsulName(agents);
+		const entryOfHost = all.get(host);
+		return entryOfHost ? { host, entryOfHost, all } : reasons.noBmcEntry;
 	};
-	return powerControl(outletsOf, { clock: systemClock, timeoutMs, ...options });
+	const outletsOf = (host: string) => {
+		const found = findEntry(host);
+		if (typeof found === 'string') return found;
+		const { primary, fallback } = found.entryOfHost;
+		const toOutlet = (entry: FenceAgent) => outletOf(entry, found);
+		return { primary: primary.map(toOutlet), fallback: fallback.map(toOutlet) };
+	};
+	const entryIdOf = (host: string) => {
+		const found = findEntry(host);
+		return typeof found === 'string' ? undefined : idOfEntry(found.entryOfHost);
+	};
+	return powerControl(outletsOf, { clock: systemClock, timeoutMs, entryIdOf, ...options });
 }

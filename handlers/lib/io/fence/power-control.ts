@@ -16,6 +16,12 @@ import {
 	makeDeviceSerializer,
 	openDeviceQueue,
 } from './device-queue.ts';
+import {
+	type BmcTrust,
+	type GuardedOutlet,
+	type Outlet,
+	openOutletGuard,
+} from './guarded-outlets.ts';
 
 interface ReadOptions {
 	/** A routine reading has low priority: it waits while a recovery needs the device. */
@@ -24,6 +30,8 @@ interface ReadOptions {
 	readonly fallbackMs?: number;
 	/** Instead of that half: the time of the primary outlets, if there is a fallback. */
 	readonly primaryMs?: number;
+	/** False if an "off" only leads to a power-on, which does no harm to a running host. */
+	readonly needsProof?: boolean;
 	/** Called for each agent that has answered, with the start and end of its run. */
 	readonly onAnswer?: (run: Period) => void;
 }
@@ -44,23 +52,19 @@ export interface Fence {
 	powerOn(host: string): Promise<PowerOffResult>;
 	/** Returns the ids of the host's BMC and PDUs, each once. */
 	devicesOf(host: string): Promise<readonly string[]>;
+	/**
+	 * Returns an id that changes when the host's entry names other devices, and is the same on all
+	 * controllers. Undefined if there is no entry, or the file cannot be read.
+	 */
+	entryIdOf(host: string): string | undefined;
 	/** Returns those of the hosts for which the fencing file has no entry, or none if it cannot be read. */
 	hostsWithoutEntry(hosts: readonly string[]): readonly string[];
 }
 
-/** A BMC, or one outlet of a PDU or chassis. */
-export interface Outlet {
-	/** Why it must not be used. */
-	readonly refusal?: string | null;
-	/** Returns the id of the device that is logged in to. */
-	device(): Promise<string>;
-	read(timeoutMs: number): Promise<PowerReading>;
-	switch(action: 'off' | 'on', timeoutMs: number): Promise<PowerOffResult>;
-}
-
 interface Setup {
-	/** A host for which this names another one is neither read nor switched (I10). */
-	readonly ownerOfForeignBmc?: (host: string) => string | undefined;
+	/** Absent in the fencing check, which has to read a wrong BMC to notice its correction. */
+	readonly trust?: BmcTrust | undefined;
+	readonly entryIdOf?: (host: string) => string | undefined;
 	readonly clock: Pick<Clock, 'uptime'>;
 	/** The timeout of one reading. */
 	readonly timeoutMs: number;
@@ -159,7 +163,9 @@ async function readBoth({ primary, fallback }: HostFencing<Outlet>, call: Call) 
 	const first = await readOutlets(primary, call);
 	if (fallback.length === 0) return first;
 	const second = await readOutlets(fallback, call);
-	return first.kind === 'on' || second.kind === 'off' ? second : first;
+	if (first.kind === 'on' && second.kind !== 'on')
+		return { ...second, source: 'fallback' as const };
+	return second.kind === 'off' ? second : first;
 }
 
 /** Reads the fallback after `first`, a reading of the primary outlets that has failed. */
@@ -181,9 +187,9 @@ async function readFallback(
 
 /** Runs `use` on each outlet, also after a failure. Returns the first failure. */
 async function switchOutlets(
-	outlets: readonly Outlet[],
+	outlets: readonly GuardedOutlet[],
 	{ queue }: Call,
-	use: (outlet: Outlet) => Promise<PowerOffResult>,
+	use: (outlet: GuardedOutlet) => Promise<PowerOffResult>,
 ): Promise<PowerOffResult> {
 	const refusal = refusalOf(outlets);
 	if (refusal) return { ok: false, error: refusal };
@@ -202,7 +208,7 @@ async function switchOutlets(
  * more than a reading, before the fallback or another controller is tried.
  */
 const powerOffOutlets = (
-	outlets: readonly Outlet[],
+	outlets: readonly GuardedOutlet[],
 	call: Call,
 	limitMs: number,
 	isStillAllowed: () => Promise<boolean>,
@@ -210,6 +216,8 @@ const powerOffOutlets = (
 	switchOutlets(outlets, call, async (outlet) => {
 		const reading = await outlet.read(call.timeoutMs);
 		if (reading.kind === 'error') return { ok: false, error: reading.error };
+		const objection = await outlet.readObjection('off', call.timeoutMs);
+		if (objection !== null) return { ok: false, error: objection };
 		if (!(await isStillAllowed())) return { ok: false, error: reasons.requestWithdrawn };
 		return outlet.switch('off', limitMs);
 	});
@@ -226,9 +234,10 @@ export function powerControl(
 	setup: Setup,
 ): Fence {
 	const { clock, timeoutMs } = setup;
-	const outletsOf = (host: string) => {
-		const owner = setup.ownerOfForeignBmc?.(host);
-		return owner === undefined ? configuredOutletsOf(host) : reasons.bmcForeign(owner);
+	const guard = openOutletGuard(clock, setup.trust);
+	const outletsOf = (host: string, options: ReadOptions = {}) => {
+		const outlets = guard.refusalOf(host) ?? configuredOutletsOf(host);
+		return typeof outlets === 'string' ? outlets : guard.guardOutlets(host, outlets, options);
 	};
 	const unlimited: Call = {
 		...setup,
@@ -243,7 +252,7 @@ export function powerControl(
 	let routineReadings = 0;
 	return {
 		readPower: async (host, limitMs = Infinity, options = {}) => {
-			const outlets = outletsOf(host);
+			const outlets = outletsOf(host, options);
 			if (typeof outlets === 'string') return { kind: 'error', error: outlets };
 			const startedAt = clock.uptime();
 			const rank = options.isRoutine ? ++routineReadings : 0;
@@ -277,13 +286,15 @@ export function powerControl(
 				fallback.length > 0 ? Math.min(fullMs, loginsPerPowerOff * timeoutMs) : fullMs;
 			const first = await powerOffOutlets(primary, unlimited, limitMs, isStillAllowed);
 			if (first.ok) return first;
-			if (fallback.length === 0) return { ok: false, error: `off: ${first.error}` };
+			if (fallback.length === 0 || guard.refusalOf(host))
+				return { ok: false, error: `off: ${first.error}` };
 			const second = await powerOffOutlets(fallback, unlimited, fullMs, isStillAllowed);
 			if (!second.ok) return { ok: false, error: `off: ${first.error}; ${second.error}` };
 			hostsWithFailedPrimary.add(host);
 			cutByFallback.add(host);
 			return second;
 		},
+		entryIdOf: (host) => setup.entryIdOf?.(host),
 		hostsWithoutEntry: (hosts) => {
 			const withoutEntry: string[] = [];
 			for (const host of hosts) {
@@ -304,7 +315,13 @@ export function powerControl(
 		powerOn: async (host) => {
 			const outlets = outletsOf(host);
 			if (typeof outlets === 'string') return { ok: false, error: outlets };
-			const switchOn = (outlet: Outlet) => outlet.switch('on', timersMs.powerOffTimeout);
+			const switchOn = async (outlet: GuardedOutlet): Promise<PowerOffResult> => {
+				// A BMC whose outlet was off cannot answer yet, so it gets little time.
+				const error = await outlet.readObjection('on', timersMs.bmcResponse);
+				return error === null
+					? outlet.switch('on', timersMs.powerOffTimeout)
+					: { ok: false, error };
+			};
 			const fallback = await switchOutlets(outlets.fallback, unlimited, switchOn);
 			const primary = await switchOutlets(outlets.primary, unlimited, switchOn);
 			// An outlet that was on all along does not start a host that its BMC has switched off.

@@ -22,6 +22,7 @@ import type { FenceLimits } from './run-in-group.ts';
 
 interface RedfishSystem extends ReportedIdentity {
 	readonly uri: string;
+	readonly isOn?: boolean;
 }
 
 /** A path becomes a line of an agent's input, so it must not contain a line break. */
@@ -104,8 +105,9 @@ async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: Fe
 							.slice(0, 64)
 					: '';
 			};
+			const isOn = textAt('/PowerState') === 'On';
 			// Dell's service tag, which its firmware shows as the serial number, is the SKU.
-			return { uri, uuid: textAt('/UUID'), serials: ['/SerialNumber', '/SKU'].map(textAt) };
+			return { uri, isOn, uuid: textAt('/UUID'), serials: ['/SerialNumber', '/SKU'].map(textAt) };
 		},
 	};
 }
@@ -172,11 +174,11 @@ export async function withSystemOfHost(
 	}
 }
 
-/** Reads the identity of the system that an entry means. Returns null without an answer. */
+/** Reads the identity and the power of the system that an entry means. Returns null without an answer. */
 export async function readRedfishIdentity(
 	entry: FenceAgent,
 	limits: FenceLimits,
-): Promise<ReportedIdentity | null> {
+): Promise<Omit<RedfishSystem, 'uri'> | null> {
 	try {
 		const bmc = await openRedfish(entry, limits);
 		const uri = optionOf(entry, 'systems_uri') || (await selectSystem(entry, bmc));

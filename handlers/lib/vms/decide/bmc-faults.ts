@@ -1,5 +1,6 @@
 /** Tells whether any controller can use a host's BMC, from what their fencing checks have stored. */
 
+import { wrongBmcOf } from '../../decide/host/bmc-trust.ts';
 import { liveViews } from '../../decide/host/state.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { BmcFault } from '../../model/kv.ts';
@@ -7,13 +8,16 @@ import type { World } from '../../model/world.ts';
 
 /**
  * Returns the fault of a host's BMC if every controller that has polled it found one. Returns null
- * if any of them can power the host off. A missing entry needs no poll, which may be minutes away.
+ * if any of them can power the host off. A wrong BMC is used by none, whichever has found it.
+ * A missing entry needs no poll, which may be minutes away.
  */
 export function bmcFault(host: string, world: World): BmcFault | null {
 	const { settings, stored } = world;
 	if (settings.fencing.mode === 'none') return null;
 	if (world.readiness?.hostsWithoutBmc.has(host))
 		return { kind: 'unusable', error: reasons.noBmcEntry };
+	const wrong = wrongBmcOf(host, stored);
+	if (wrong) return wrong;
 	const reports = liveViews(world).flatMap(([name]) => {
 		const report = stored.bmcs[name]?.value;
 		return report && (report.faults[host] || hasReadBmc(name, host, world) !== false) ? report : [];

@@ -147,6 +147,8 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/look for a common cause in their logs/, () => {}],
 	// This operator prefers to confirm each host.
 	[/list the BMCs in fencing\.yaml/, () => {}],
+	[/reset the BMC/, repairs('bmc-stuck')],
+	[/correct (that|the entry|its entry in fencing\.yaml) on every controller/, repairs('bmcs-swap')],
 	[/check the BMC/, repairs(...bmcFaults)],
 	[/check its VMs' disks for damage|check that its VMs work/, () => {}],
 

@@ -18,8 +18,6 @@ function judge(world: World, verdicts: Verdicts, host: string, reason: string, h
 	verdicts.judge(harm ?? `leftover/${leftover}`, `${host} keeps its ${leftover} ${reason}`, {
 		'disabled-by-an-operator': () =>
 			leftover === 'forced-down' && history('disabled-by-hand', host).was(),
-		'wrong-bmc': () =>
-			leftover === 'power-off' && [...world.cloud.power.wrongBmcs.values()].includes(host),
 	});
 }
 

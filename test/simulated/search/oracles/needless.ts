@@ -5,7 +5,7 @@ import { networks } from '../story.ts';
 import type { World } from '../world/world.ts';
 import {
 	failureTimesOf,
-	isWrongBmcUnknown,
+	isStuckBmcUnnoticed,
 	maxDetectionSeconds,
 	observedAt,
 	outagesOf,
@@ -26,24 +26,16 @@ export function judgeAction(
 	sentAt: number,
 ): void {
 	if (action !== 'power-off' && action !== 'block' && action !== 'report') return;
-	const { history, nova, cloud, now } = world;
+	const { history, nova, now } = world;
 	const what = `${action} of ${host}`;
 	const delay = now - sentAt;
-	const isMistaken =
-		action === 'power-off' &&
-		[...cloud.power.wrongBmcs].some(
-			([entry, owner]) => owner === host && isWrongBmcUnknown(world, entry, sentAt),
-		);
 	const always: Excuses = {
-		'wrong-bmc': () => isMistaken,
 		'operator-ran-recover': () => history('recover', host).was(900),
 	};
 	// A notification follows its commit at once. A fence agent logs in first.
 	const orderSeconds = Math.max(history('pause').age, history('maintenance', host).age) - delay;
 	if (orderSeconds > (action === 'report' ? 0.1 : 3))
-		verdicts.judge('needless/against-an-order', `${what} during a pause or its maintenance`, {
-			'wrong-bmc': () => isMistaken,
-		});
+		verdicts.judge('needless/against-an-order', `${what} during a pause or its maintenance`);
 	const limit = exceededLimit(world, action, host);
 	if (limit) verdicts.judge(`needless/${limit}`, `${what}`, always);
 	if (action === 'report' && nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk))
@@ -109,7 +101,7 @@ export function judgeAction(
 	) {
 		verdicts.judge('needless/switch', `${what}, which runs behind a failed switch`, {
 			...always,
-			'wrong-bmc': () => isMistaken || readsAnotherHostAsOff(world, host),
+			'bmc-has-just-stuck': () => isStuckBmcUnnoticed(world, host),
 			'hold-has-timed-out': () => mayBeFencedByTime(world, action, host),
 			'history-lost-with-kv': () =>
 				history('kv-lost').beganAt > history('switch-down', host).beganAt,
@@ -126,15 +118,6 @@ function hadFailedBeforeItsSwitch({ history }: World, host: string): boolean {
 	);
 	return [...history('own-link-down', host).periods, ...unheard].some(
 		({ from, to }) => from < cutAt - 20 && cutAt < to,
-	);
-}
-
-/** Whether the host's fence agent reaches another host, which is off. That passes for a proof. */
-function readsAnotherHostAsOff(world: World, host: string): boolean {
-	const { cloud, history, now } = world;
-	const other = cloud.power.wrongBmcs.get(host);
-	return (
-		other !== undefined && history('off', other).was(60) && isWrongBmcUnknown(world, host, now - 60)
 	);
 }
 

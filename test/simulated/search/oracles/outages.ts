@@ -14,6 +14,7 @@ import {
 	lostSince,
 	type Outage,
 	outagesOf,
+	wasBmcLongSilent,
 } from './questions.ts';
 import { watchSilence, watchTenantNetwork } from './silence.ts';
 import type { Verdicts } from './verdicts.ts';
@@ -111,6 +112,8 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		'all-clocks-wrong': () =>
 			areAllClocksWrong(world, (name) => cannotStandIn(name, 'clock-wrong')),
 		'wrong-bmc': () => hasWrongBmc(world, host),
+		'bmc-was-long-silent': () =>
+			wasBmcLongSilent(world, host) && !history('recover', host).was(age),
 		// A server that has just booted does not know the host yet.
 		'forgotten-by-consul': () => {
 			const booted = controllers.filter((name) => history('boot', name).was(now - lostAt + 5));

@@ -42,20 +42,40 @@ export function failureTimesOf(world: World, host: string): number[] {
 	);
 }
 
-/** Whether the host's fence agent reaches another host, or another host's agent reaches this one. */
-export const hasWrongBmc = ({ cloud }: World, host: string): boolean =>
-	[...cloud.power.wrongBmcs].some((pair) => pair.includes(host));
+/**
+ * Whether the host's fence agent reaches another host, another host's agent reaches this one, or its BMC is
+ * stuck at "off". The finding outlasts such a fault until the next run of each fencing check.
+ */
+export const hasWrongBmc = ({ cloud, history }: World, host: string): boolean =>
+	[...cloud.power.wrongBmcs].some((pair) => pair.includes(host)) ||
+	history('bmc-stuck', host).was(noticeSeconds) ||
+	history('bmc-swapped', host).was(noticeSeconds);
 
-/** Whether the entry of this host reaches another's BMC, and no check has stored that before this time. */
-export function isWrongBmcUnknown({ cloud, history }: World, host: string, at: number): boolean {
-	const { wrongBmcs, identifiedAt } = cloud.power;
-	// A check can take 45 s from a reading to its result.
-	const isStored = (readAt: number) =>
-		readAt > history('kv-lost').beganAt &&
-		readAt < at - 45 &&
-		history('consul-is-whole').longestBetween(readAt, readAt + 45) >= 40;
-	return wrongBmcs.has(host) && !identifiedAt.get(host)?.some(isStored);
+/** A run of the fencing check begins within five minutes, and takes up to 45 s to store its result. */
+const noticeSeconds = 345;
+
+/**
+ * Whether the host's BMC is stuck at "off", and no fencing check can have noticed that: the host has not run
+ * for long enough since, within reach of a Consul that could store the finding.
+ */
+export function isStuckBmcUnnoticed({ history, now }: World, host: string): boolean {
+	const stuck = history('bmc-stuck', host);
+	if (!stuck.was(80)) return false;
+	const since = Math.max(stuck.beganAt, history('kv-lost').beganAt);
+	return !history('reachable', host).periods.some(
+		({ from, to }) =>
+			history('consul-is-whole').longestBetween(Math.max(from, since), Math.min(to, now)) >
+			noticeSeconds,
+	);
 }
+
+/** Whether the host's BMC was silent for so long while the host ran that its "off" confirms nothing. */
+export const wasBmcLongSilent = ({ history, now }: World, host: string): boolean =>
+	history('bmc-silent', host).periods.some(
+		({ from, to }) =>
+			history('running', host).longestBetween(from, Math.min(to, now)) >= 540 &&
+			history('running', host).longestBetween(to, now) < noticeSeconds,
+	);
 
 /** Gossip takes up to this long to detect a failure. */
 export const maxDetectionSeconds = 13;

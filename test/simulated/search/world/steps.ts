@@ -7,6 +7,7 @@ import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
 import { requestOnVm, type VmRequest } from '#cli/simulator/vm-requests.ts';
 import { networks, type Step } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
+import { swapBmcs } from './bmc-swap.ts';
 import type { CloudCondition, Condition } from './history.ts';
 import {
 	evacuateWithOpenstack,
@@ -212,6 +213,13 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		ignoringBmcs.add(name);
 		return holding(world, [world.history('bmc-ignores', name)], () => ignoringBmcs.delete(name));
 	},
+	// A fence agent sends no power-off to a BMC that says "off".
+	'bmc-stuck': (world, name) => {
+		const { ignoringBmcs } = world.cloud.power;
+		ignoringBmcs.add(name);
+		return holding(world, [world.history('bmc-stuck', name)], () => ignoringBmcs.delete(name));
+	},
+	'bmcs-swap': (world, name) => swapBmcs(world, name),
 	'bmc-silent': (world, name) => holding(world, [world.history('bmc-silent', name)]),
 	'bmc-slow': (world, name, { seconds = 0 }) => {
 		const { slowBmcSeconds } = world.cloud.power;

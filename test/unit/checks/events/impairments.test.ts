@@ -91,7 +91,7 @@ const switches: Partial<Record<Code, Switch>> = {
 	'no-reserved-host': byKey('no-spare/masakari/', { segments: ['az1'] }),
 	'disk-full': byKey('full-disk/c2/', { directory: '/var' }),
 	'bmc-unreadable': ({ failBmcs }, isOn) => failBmcs(isOn ? ['n1', 'n2'] : []),
-	'bmc-foreign': ({ failBmcs }, isOn) => failBmcs(isOn ? ['n1', 'n2'] : [], { kind: 'foreign' }),
+	'bmc-foreign': ({ failBmcs }, isOn) => failBmcs(isOn ? ['n1', 'n2'] : [], { kind: 'false-off' }),
 	'network-unreadable': ({ sandbox }, isOn) => {
 		sandbox.unreadable = isOn ? ['storage'] : [];
 		return runOneCycle(sandbox);

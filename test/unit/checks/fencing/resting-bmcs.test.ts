@@ -28,12 +28,14 @@ async function openCloud(t: TestContext, { count = 500, hasIdentities = true } =
 		refusing: new Set<string>(),
 		silent: new Set<string>(),
 		slow: new Set<string>(),
+		stuck: new Set<string>(),
+		withPdu: new Set<string>(),
 		ownerOf: new Map<string, string>(),
 	};
 	const readingOf = (host: string): PowerReading =>
 		bmcs.refusing.has(host) || bmcs.silent.has(host)
 			? { kind: 'error', error: 'failed' }
-			: { kind: 'on' };
+			: { kind: bmcs.stuck.has(host) ? 'off' : 'on' };
 	const ownersOf = (asked: readonly string[]) =>
 		new Map(
 			asked
@@ -59,7 +61,11 @@ async function openCloud(t: TestContext, { count = 500, hasIdentities = true } =
 			},
 			turns: {
 				file: openHealthyBmcsFile(directory, file, powerOffFencing),
-				identifyBmcs: async (asked) => ownersOf(asked),
+				identifyBmcs: async (asked, _known, _stop, onPowerOn) => {
+					for (const host of asked)
+						if (readingOf(host).kind === 'on' && !bmcs.withPdu.has(host)) onPowerOn(host);
+					return ownersOf(asked);
+				},
 			},
 		});
 		last.text = text;
@@ -95,6 +101,9 @@ type Cloud = Awaited<ReturnType<typeof openCloud>>;
 const causes: readonly (readonly [string, (cloud: Cloud) => unknown, readings: number])[] = [
 	['it no longer answers the question for its identity', ({ bmcs }) => bmcs.silent.add(other), 26],
 	["it reports another host's identity", ({ bmcs }) => bmcs.ownerOf.set(other, 'n001'), 26],
+	['it says "off"', ({ bmcs }) => bmcs.stuck.add(other), 26],
+	['it refuses the login', ({ bmcs }) => bmcs.refusing.add(other), 26],
+	['only a fence agent can read its power', ({ bmcs }) => bmcs.withPdu.add(other), 26],
 	['its host is down', ({ setDown }) => setDown(other), 26],
 	[
 		'another controller has found a fault',
@@ -134,9 +143,7 @@ test('a BMC that has failed, or is slow, is read in each run until it is mended'
 	assert.deepEqual(faults(), {});
 });
 
-test('while a host is down, no BMC rests whose identity is not verified', async (t) => {
-	const { run, setDown } = await openCloud(t, { hasIdentities: false });
+test('BMCs without a verified identity take turns, too', async (t) => {
+	const { run } = await openCloud(t, { hasIdentities: false });
 	assert.equal((await run()).length, 25);
-	setDown('n001');
-	assert.equal((await run()).length, 500);
 });

@@ -71,13 +71,13 @@ const rows: readonly (readonly [situation: string, WorldSpec, Hold | null])[] = 
 	],
 	[
 		'this controller has read its BMC as off while it ran',
-		withBmcFault('c1', { kind: 'foreign' }),
+		withBmcFault('c1', { kind: 'false-off' }),
 		{ gate: 'power', kind: 'bmc-foreign' },
 	],
 	['its BMC only did not answer', withBmcFault('c1', { kind: 'unusable', error: 'silent' }), null],
 	[
 		'its BMC is foreign, but fencing is off',
-		{ ...withBmcFault('c1', { kind: 'foreign' }), settings: {} },
+		{ ...withBmcFault('c1', { kind: 'false-off' }), settings: {} },
 		null,
 	],
 	['it is one of three live servers', withLiveVoters('c1', 'n1', 'n2'), null],

@@ -90,7 +90,7 @@ const rows: Record<GateName, readonly [() => Plan, readonly Opener[], readonly E
 		['votes no', 'stops reading Masakari'],
 	],
 	power: [
-		() => planOf({ kv: { bmcs: { c1: { faults: { n1: { kind: 'foreign' } } } } } }),
+		() => planOf({ kv: { bmcs: { c1: { faults: { n1: { kind: 'false-off' } } } } } }),
 		['recover'],
 		['forbids a second power-off', 'stops reading Masakari'],
 	],

@@ -1,15 +1,12 @@
 /**
- * The decisions of checks/fencing: in which order BMCs are polled, and which of them are faulty.
+ * The decisions of checks/fencing: in which order BMCs are polled, and what is reported of them.
  */
 
-import { maxKvValueBytes } from '#core/base/limits.ts';
 import { reasons } from '#core/messages/reasons.ts';
-import { shorten } from '#core/messages/text.ts';
 import type { BmcProgress } from '#core/model/annotations.ts';
 import type { Vector } from '#core/model/health.ts';
 import { hostMatcher } from '#core/model/host-match.ts';
-import type { BmcOwners } from '#core/model/identity.ts';
-import type { BmcFault, BmcFaults } from '#core/model/kv.ts';
+import { type BmcFault, type BmcFaults, wrongBmcFacts } from '#core/model/kv.ts';
 import type { PowerReading } from '#core/model/power.ts';
 import type { EnabledFencing } from '#core/model/settings.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
@@ -94,90 +91,14 @@ export function judgeReadingTimes(
 
 type Vectors = ReadonlyMap<string, Vector>;
 
-/**
- * Whether a BMC reports off although its host is up. All networks must have the host up, because a
- * broken one may still show a host as up after it has lost power.
- */
-function isContradicted(host: string, reading: PowerReading | null, vectors: Vectors): boolean {
-	const healths = Object.values(vectors.get(host) ?? { none: 'unknown' });
-	return reading?.kind === 'off' && healths.every((health) => health === 'up');
-}
-
-/**
- * Whether any BMC seems to belong to another host. Right after a power cut, Consul may only lag.
- */
-export const isAnyBmcContradicted = (readings: BmcReadings, vectors: Vectors): boolean =>
-	[...readings].some(([host, reading]) => isContradicted(host, reading, vectors));
-
-/**
- * Returns the fault of each faulty BMC by host: it does not answer, it belongs to another host, or
- * it has one of the `obstacles` to a power-off.
- */
-export function findBmcFaults(
-	readings: BmcReadings,
-	vectors: Vectors,
-	obstacles: ReadonlyMap<string, string> = new Map(),
-	owners: BmcOwners = new Map(),
-): BmcFaults['faults'] {
-	const faults: Record<string, BmcFault> = {};
-	for (const [host, reading] of readings) {
-		const failed = reading?.kind === 'error' ? reading : undefined;
-		const readError =
-			failed?.isInEntry || failed?.error === reasons.noBmcEntry
-				? failed.error
-				: failed && reasons.bmcUnreadable(failed.error);
-		const error = obstacles.get(host) ?? readError;
-		if (error !== undefined) faults[host] = { kind: 'unusable', error };
-		if (isContradicted(host, reading, vectors)) faults[host] = { kind: 'foreign' };
-		const owner = owners.get(host) ?? host;
-		if (owner !== host) faults[host] = { kind: 'foreign', owner };
-	}
-	return faults;
-}
-
-/** Shortens the errors if thousands of BMCs fail, so that no host is left out for lack of space. */
-function withErrorsThatFit(faults: readonly (readonly [string, BmcFault])[]) {
-	if (Buffer.byteLength(JSON.stringify(faults)) <= maxKvValueBytes) return faults;
-	// The margin is for JSON's syntax, and for characters that take several bytes.
-	const share = Math.floor((0.8 * maxKvValueBytes) / faults.length);
-	return faults.map(([host, fault]): [string, BmcFault] => {
-		if (fault.kind !== 'unusable') return [host, fault];
-		return [host, { ...fault, error: shorten(fault.error, Math.max(2, share - host.length)) }];
-	});
-}
-
-/**
- * Merges the faults of this run into the stored ones. A BMC that was not polled keeps its stored
- * fault. The fault "belongs to another host" is kept until the BMC reports on, because it cannot be
- * detected any more once the host has failed. One that names that host is kept until the BMC has
- * reported its identity again.
- */
-export function mergeBmcFaults(
-	before: BmcFaults | null,
-	readings: BmcReadings,
-	faults: BmcFaults['faults'],
-	owners: BmcOwners = new Map(),
-): BmcFaults {
-	const retained = Object.entries(before?.faults ?? {}).filter(([host, fault]) => {
-		const reading = readings.get(host);
-		if (!reading || fault.kind === 'unusable') return reading === null;
-		if (fault.owner !== undefined) return !owners.has(host);
-		return reading.kind !== 'on' && (owners.get(host) ?? host) === host;
-	});
-	const all = Object.entries({ ...faults, ...Object.fromEntries(retained) });
-	const sorted = all.sort(([a], [b]) => (a < b ? -1 : 1));
-	const after: BmcFaults = { faults: Object.fromEntries(withErrorsThatFit(sorted)) };
-	return before && JSON.stringify(before) === JSON.stringify(after) ? before : after;
-}
-
 export const bmcFaultFinding = (name: string, fault: BmcFault, level: Level): Finding =>
-	fault.kind === 'foreign'
-		? finding('bmc-foreign', level, { name, ...(fault.owner && { owner: fault.owner }) })
+	fault.kind !== 'unusable'
+		? finding('bmc-foreign', level, { name, ...wrongBmcFacts(fault) })
 		: finding('bmc-unreadable', level, { name, error: fault.error });
 
 /**
  * Reports BMC problems before fencing is needed. A host that `isOutOfUse` is evacuated and down, and its
- * BMC may be dead until the repair, so that is only a warning. Another host's BMC is always critical.
+ * BMC may be dead until the repair, so that is only a warning. A wrong BMC is always critical.
  */
 export function decideBmcFindings(
 	found: BmcFaults['faults'],
@@ -190,7 +111,7 @@ export function decideBmcFindings(
 	const unknown = [...hostsWithFenceAgent].filter((host) => !vectors.has(host)).sort();
 	return [
 		...faults.map(([name, fault]) => {
-			const isHarmless = fault.kind !== 'foreign' && isOutOfUse(name);
+			const isHarmless = fault.kind === 'unusable' && isOutOfUse(name);
 			return bmcFaultFinding(name, fault, isHarmless ? levels.warning : levels.critical);
 		}),
 		...unknown.map((name) =>

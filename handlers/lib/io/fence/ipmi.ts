@@ -1,20 +1,21 @@
-/** Asks an IPMI BMC which machine it belongs to, with the options of its fence_ipmilan. */
+/** Asks an IPMI BMC which machine it belongs to, and whether that has power, with the options of its fence_ipmilan. */
 
 import { execFile } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
 import { basename } from 'node:path';
-import { readLogin } from '#core/io/fence/login.ts';
-import { agentEnvironment, type FenceLimits } from '#core/io/fence/run-in-group.ts';
-import type { ReportedIdentity } from '#core/model/identity.ts';
-import { addressOf, type FenceAgent, optionOf } from '#core/schema/files/fence-options.ts';
+import type { ReportedIdentity } from '../../model/identity.ts';
+import { addressOf, type FenceAgent, optionOf } from '../../schema/files/fence-options.ts';
+import { readLogin } from './login.ts';
+import { agentEnvironment, type FenceLimits } from './run-in-group.ts';
 
 /** Get System GUID (App 0x37) outside a session: the RMCP header, an empty session, the message. */
 const guidRequest = Buffer.from('0600ff07' + '00000000000000000007' + '2018c881003748', 'hex');
 /** Its answer, with completion code 0. */
 const guidAnswer = /^0600ff07.{20}811c.{6}3700(.{32})/;
 const guidTimeoutMs = 1500;
+const ipmiPort = 623;
 
 /** IPMI 2.0 allows this command without a login, so it works before ipmitool is installed. */
 async function readGuid(host: string, port: number, aborted: AbortSignal) {
@@ -39,9 +40,12 @@ const ipmitoolFlags = { target: '-t', auth: '-A', cipher: '-C', privlvl: '-L' };
 /** Returns ipmitool's output, which is empty if the BMC refuses the command, or null without an answer. */
 async function runIpmitool(
 	agent: FenceAgent,
-	target: readonly string[],
+	command: readonly string[],
 	limits: FenceLimits,
 ): Promise<string | null> {
+	const address = addressOf(agent);
+	if (address === null) return null;
+	const target = ['-H', address.host, '-p', `${address.port ?? ipmiPort}`, ...command];
 	// We pass ipmitool no such key, and a refused login may count towards a lockout.
 	if (optionOf(agent, 'hexadecimal_kg') !== undefined) return '';
 	const { user, password } = await readLogin(agent, limits);
@@ -67,6 +71,12 @@ async function runIpmitool(
 	});
 }
 
+/** Whether the BMC says "on" to the command that fence_ipmilan sends for a status. */
+export async function isOnByIpmi(agent: FenceAgent, limits: FenceLimits): Promise<boolean> {
+	const output = await runIpmitool(agent, ['chassis', 'power', 'status'], limits);
+	return /^Chassis Power is on\s*$/m.test(output ?? '');
+}
+
 /** Reads the GUID, and the serial number unless that `isEnough`. Returns null without an answer. */
 export async function readIpmiIdentity(
 	agent: FenceAgent,
@@ -75,9 +85,8 @@ export async function readIpmiIdentity(
 ): Promise<ReportedIdentity | null> {
 	const address = addressOf(agent);
 	if (address === null) return null;
-	const port = address.port ?? 623;
-	const run = (...command: string[]) =>
-		runIpmitool(agent, ['-H', address.host, '-p', `${port}`, ...command], limits);
+	const port = address.port ?? ipmiPort;
+	const run = (...command: string[]) => runIpmitool(agent, command, limits);
 	// A bridged target is another controller than the one at this address.
 	const isBridged = optionOf(agent, 'target') !== undefined;
 	const quick = isBridged ? undefined : await readGuid(address.host, port, limits.signal);
