@@ -61,6 +61,11 @@ export const reasons = {
 		`a block in Ceph would prove nothing, because VMs use Ceph from ${address}, which is no host's address`,
 	noCephClient:
 		"a block in Ceph would prove nothing, because Ceph has no VM's client at its address",
+	poolNotCeph: (backends: readonly string[]) =>
+		`a block in Ceph would prove nothing, because Cinder also has ${nameListText(backends)}`,
+	poolsUnknown: (error: string) =>
+		`a block in Ceph would prove nothing, because Cinder's pools are unknown (${error})`,
+	noPoolListed: "Cinder's scheduler lists no pool",
 	blockWithdrawn: 'not blocked in Ceph, because a new observation no longer allowed it',
 	blockNotListed: 'Ceph has accepted the block, but does not list it',
 	stillEvacuating: 'it stays blocked in Ceph until its evacuation has ended.',

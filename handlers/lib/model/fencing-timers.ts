@@ -139,6 +139,11 @@ export const fencingTimers = {
 	 */
 	cephQuorumSettled: 90,
 	/**
+	 * Cinder's list of pools shows for this long that all volumes are in Ceph. It is renewed after a third of
+	 * that time. So a Cinder that fails together with a rack does not prevent the blocks of that rack.
+	 */
+	poolListLifetime: 600,
+	/**
 	 * Once a controller has begun to lift a block, the host is not blocked again for this long. It
 	 * exceeds `observationLifetime`, `cephTimeout` and `clockSkew` together, so that a late removal
 	 * cannot undo a new block.

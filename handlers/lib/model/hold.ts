@@ -85,6 +85,8 @@ export interface Causes {
 	'clock-wrong': { seconds: Seconds };
 	/** So many VMs would lose their local disks. */
 	'local-disks': { vms: number };
+	/** Cinder keeps the volumes of this backend on the host's own disks. */
+	'serves-volumes': { backend: string };
 	/** The VMs of the host are not known. `error` is null if Nova has not been queried yet. */
 	'disks-unknown': { error: string | null };
 	/** Nova has answered before, and does not now. */

@@ -30,6 +30,7 @@ import {
 import { startKdumpListener } from '../io/kdump.ts';
 import type { Authorize } from '../io/openstack/api-request.ts';
 import { openConfiguredAuthorize } from '../io/openstack/authorize.ts';
+import { readPools } from '../io/openstack/cinder-client.ts';
 import { openHostListFile } from '../io/openstack/host-list-file.ts';
 import { openMasakari } from '../io/openstack/masakari-client.ts';
 import { openNova } from '../io/openstack/nova-client.ts';
@@ -171,6 +172,7 @@ export async function openContextWith(
 		probe: (address) => probe(address, signal),
 		nova: authorize ? openNova(authorize, novaOptions) : null,
 		...(authorize && {
+			readPools: () => readPools(authorize, signal),
 			patientNova: openNova(authorize, {
 				...novaOptions,
 				timeoutMs: timersMs.busyNovaResponse,

@@ -237,7 +237,7 @@ async function readCinderLines(
 ) {
 	const monitor = orNullOnError(loadMonitors);
 	const fault = monitor && (await openNovaOf(monitor, signal, 10_000).nova.readTokenFault?.());
-	const warning = `WARNING: Cinder refuses the credential, so start_vms and evacuate_vms reboot and evacuate no VM. Next: ${cinderRemedy(cinderTypes[0])}`;
+	const warning = `WARNING: Cinder refuses the credential, so start_vms and evacuate_vms reboot and evacuate no VM, and Ceph's blocklist fences no host. Next: ${cinderRemedy(cinderTypes[0])}`;
 	return [
 		...(isDryRun
 			? [`Cinder's service_type must be: ${cinderTypes.join(' or ')} [cinder-types]`]
@@ -362,7 +362,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	};
 	if (keysDirectory !== undefined)
 		changes.push(...(await ensureCloudsFile(admin, name, keysDirectory, needs)));
-	if (needs.actsOnVms && needs.hasCinder)
+	if ((needs.actsOnVms || settings.fencing.block !== undefined) && needs.hasCinder)
 		changes.push(...(await readCinderLines(admin, loadMonitors, call.signal)));
 	return {
 		output:

@@ -66,6 +66,8 @@ const causeExplanations = ({ storm, fencing, hub }: Settings): TextByCause => ({
 		"The fence agent is configured with another host's BMC, so it cannot confirm that this host is off.",
 	'masakari-unreadable':
 		'The controllers keep the failure on record, and notify Masakari once it is available again.',
+	'serves-volumes':
+		'A host that serves volumes waits for an operator, because VMs on all hosts would lack those while it is off.',
 	'local-disks':
 		'An evacuation erases local VM disks, so with vm_disks: ask an operator must approve it. In this simulation every host has one VM with a local disk.',
 	left: 'A host whose Consul agents left gracefully is not evacuated, because the shutdown was probably planned. VMs that were still on it stay down.',

@@ -236,6 +236,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			links: kvEntries(contents.links),
 			listed: {},
 			'no-spare': {},
+			pools: {},
 			evacuated: {},
 			'old-copies': {},
 			'maintenance-vms': {},

@@ -36,7 +36,9 @@ export function findRoute<Route>(
 	{ method, path }: ApiRequest,
 ): { route: Route; ids: string[] } | null {
 	for (const [call, route] of Object.entries(routes)) {
-		const match = new RegExp(`^${call.replaceAll('*', '([^/]+)')}$`).exec(`${method} ${path}`);
+		const match = new RegExp(
+			`^${call.replace(/\*\*?/g, (stars) => (stars === '*' ? '([^/]+)' : '.*'))}$`,
+		).exec(`${method} ${path}`);
 		if (match) return { route, ids: match.slice(1) };
 	}
 	return null;

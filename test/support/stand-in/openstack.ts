@@ -1,8 +1,9 @@
 /**
- * The stand-in for OpenStack: Keystone, Nova and Placement on one port, and the embedded Masakari
+ * The stand-in for OpenStack: Keystone, Nova, Placement and Cinder on one port, and the embedded Masakari
  * on another. They run in this process, and have the calls that hostmonitor needs.
  */
 
+import { type Cinder, cinderPath, handleCinder } from './cinder.ts';
 import { type HttpServer, startHttpServer } from './http.ts';
 import { catalogOf, Keystone, type User, unauthorized } from './keystone.ts';
 import { apiErrorAnswer } from './masakari/answers.ts';
@@ -17,6 +18,8 @@ export interface StandInOptions extends NovaOptions {
 	readonly hosts?: readonly string[];
 	/** Oldest first. Default: one VM on each host, which boots from a volume. */
 	readonly servers?: readonly Server[];
+	/** Without them, the catalog has no Cinder. */
+	readonly pools?: Cinder['pools'];
 	/** Default: `monitorUser`. */
 	readonly users?: readonly [User, ...User[]];
 	/** By default all hosts are in the segment `segmentName`. */
@@ -33,6 +36,7 @@ export interface StandInOptions extends NovaOptions {
 export interface StandIn extends Omit<HttpServer, 'origin'> {
 	readonly keystone: Keystone;
 	readonly nova: Nova;
+	readonly cinder: Cinder;
 	readonly masakari: MasakariApi;
 	/** Ends in `/v3`. */
 	readonly keystoneUrl: string;
@@ -85,6 +89,7 @@ export async function startStandIn(options: StandInOptions = {}): Promise<StandI
 	const nova = new Nova(options, now);
 	for (const host of hosts) nova.addHost(host);
 	nova.servers = [...servers];
+	const cinder = { pools: options.pools ?? [] };
 
 	const masakari = await startMasakariApi({
 		hosts: [{ name: segmentName, hosts }],
@@ -105,6 +110,10 @@ export async function startStandIn(options: StandInOptions = {}): Promise<StandI
 		if (!user) return unauthorized;
 		if (request.path.startsWith('/v2.1/'))
 			return keystone.allows('compute', request) ? handleNova(nova, user, request) : unauthorized;
+		if (request.path.startsWith(cinderPath))
+			return keystone.allows('block-storage', request)
+				? handleCinder(cinder, user, request)
+				: unauthorized;
 		return handlePlacement(nova, request);
 	});
 	const [keystoneUrl, novaUrl] = [`${origin}/v3`, `${origin}/v2.1`];
@@ -113,12 +122,14 @@ export async function startStandIn(options: StandInOptions = {}): Promise<StandI
 		compute: novaUrl,
 		placement: origin,
 		'instance-ha': masakari.url,
+		...(options.pools && { 'block-storage': `${origin}${cinderPath}` }),
 	});
 
 	return {
 		...server,
 		keystone,
 		nova,
+		cinder,
 		masakari,
 		keystoneUrl,
 		novaUrl,

@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { openNovaOf } from '#cli/cli/operator-credentials.ts';
 import { dispatch } from '#cli/main.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
@@ -146,7 +147,7 @@ for (const [status, warns] of [
 	[404, false],
 	[401, true],
 ] as const) {
-	test(`only a credential that acts on VMs is replaced for Cinder, whose ${status} is ${warns ? 'a' : 'no'} warning`, async (t) => {
+	test(`each credential is replaced for Cinder, whose ${status} is ${warns ? 'a' : 'no'} warning`, async (t) => {
 		const { protect, addCinder } = await open(t);
 		const [manual, withoutRule] = [await protect(''), await protect(auto)];
 		addCinder(status);
@@ -155,7 +156,17 @@ for (const [status, warns] of [
 		assert.equal(/^WARNING: Cinder refuses .* service_type to volumev3,/m.test(text), warns);
 		const dryRun = await protect(auto, '--dry-run');
 		assert.match(dryRun.text, /^Cinder's service_type must be: volumev3 \[cinder-types]$/m);
-		assert.equal((await protect('')).id, manual.id);
+		assert.notEqual((await protect('')).id, manual.id);
+	});
+}
+
+for (const settings of ['', auto]) {
+	test(`the credential for "${settings.trim()}" may list Cinder's pools`, async (t) => {
+		const { protect, addCinder } = await open(t, { hasCredentialOf050: true });
+		addCinder(404);
+		const { accessRules = [] } = await protect(settings);
+		const rule = { service: 'volumev3', method: 'GET', path: '/**/scheduler-stats/get_pools' };
+		assert.ok(accessRules.some((one) => isDeepStrictEqual(one, rule)));
 	});
 }
 

@@ -22,6 +22,7 @@ import {
 	wouldCephShowClients,
 } from '../../decide/fencing/block.ts';
 import { addressObjection } from '../../decide/fencing/block-address.ts';
+import { poolsObjection } from '../../decide/fencing/cinder-pools.ts';
 import { isCurrentRound, withRoundResult } from '../../decide/fencing/fencing.ts';
 import { withNonPowerProof } from '../../decide/fencing/proof.ts';
 import { countOldCopies } from '../../decide/incident/evacuations.ts';
@@ -39,6 +40,7 @@ import { timers, timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';
 import { observe } from '../../observe/observe.ts';
 import { jobsOfRound, recordInRound, renewLease, whileLeased } from './fencing-round.ts';
+import { refreshPools } from './read-pools.ts';
 import { type CephObjection, cephObjectionBy } from './storm-survey.ts';
 
 /** Stands in for `context.ceph`, which is absent if the fencing mode is `none`. */
@@ -64,7 +66,7 @@ interface Observed {
 }
 
 /**
- * Lists Ceph's clients, and then observes and plans again. Ceph can take longer than the commit is
+ * Lists Ceph's clients and Cinder's pools, and then observes and plans again. Ceph can take longer than the commit is
  * valid (`timers.commitLifetime`), so a block is always decided on new reads. For hosts that failed
  * together (`isStorm`), Ceph's status is read too, to see whether Ceph still accepts writes. Throws
  * if the clients cannot be listed.
@@ -77,6 +79,7 @@ export async function observeAfterCeph(
 	const [clients, health] = await Promise.all([
 		ceph('clients'),
 		isStorm ? ceph('test-health') : null,
+		refreshPools(context),
 	]);
 	if (!clients.ok) throw new Error(reasons.cephUnreadable(clients.error));
 	const current = plan(await observe(context));
@@ -114,8 +117,8 @@ async function setBlock(
 }
 
 /**
- * Blocks the address, unless Ceph may know the host by a different address, in which case the block
- * would not stop its writes (I13). The block is recorded in KV before Ceph is asked. Returns null
+ * Blocks the address, unless Ceph may know the host by a different address, or volumes may be outside
+ * Ceph. The block would then not stop its writes (I13). The block is recorded in KV before Ceph is asked. Returns null
  * once Ceph lists the block, and otherwise the reason why the host does not count as blocked.
  */
 export async function blockAddress(
@@ -124,7 +127,7 @@ export async function blockAddress(
 	context: Context,
 ): Promise<string | null> {
 	const { ceph = withoutCeph, clock, log } = context;
-	const objection = addressObjection(host, world, clients);
+	const objection = poolsObjection(world) ?? addressObjection(host, world, clients);
 	if (objection !== null) return objection;
 	const isExpired = () => clock.uptime() - world.readsBeganAt > timers.observationLifetime;
 	if (isExpired()) return reasons.blockWithdrawn;

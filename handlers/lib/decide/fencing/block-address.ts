@@ -18,6 +18,7 @@ import type { Snapshot } from '../../model/kv.ts';
 import { addressIn, snapshotLists } from '../../model/snapshot.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { liveViews } from '../host/state.ts';
+import { poolsObjection } from './cinder-pools.ts';
 
 export const noCephClients: CephClients = { version: 1, seen: {}, doubted: {}, errors: {} };
 
@@ -152,7 +153,7 @@ export function reasonNotBlockable(host: string, world: World): string | null {
 	const [error] = found;
 	return error && found.every(Boolean)
 		? reasons.cephUnreadable(error)
-		: addressObjection(host, world);
+		: (poolsObjection(world) ?? addressObjection(host, world));
 }
 
 export const isBlockable = (host: string, world: World): boolean =>

@@ -37,6 +37,7 @@ import {
 } from '../../model/world.ts';
 import { mayBeFenced } from '../fencing/block.ts';
 import { addressObjection, isDownForBlock } from '../fencing/block-address.ts';
+import { poolsObjection } from '../fencing/cinder-pools.ts';
 import { bootEndOf } from '../host/boot.ts';
 import { hasRecentHeartbeat, isLongSilent } from '../host/heartbeats.ts';
 import { sinceBoot } from '../host/ledger-sources.ts';
@@ -154,6 +155,8 @@ function earlyObjection(facts: HostFacts, { action }: Schedule, world: PlanConte
 	if (mayHaveDisks) return reasons.mayReachItsDisks;
 	// Failed readings expire, so the lack of a reading must not count as a BMC that works.
 	if (action === 'power-off' && !hasAnsweringBmc(host, world)) return reasons.bmcSilent;
+	const ofPools = action === 'block' && poolsObjection(world);
+	if (ofPools) return ofPools;
 	// Most boots end well, so the power-off is announced only when its notice has to begin.
 	if (bootEndOf(facts, world) - world.uptime > timers.stormNotice) return reasons.mayBeBooting;
 	// The survey takes the lack of a session in Ceph as a sign that the VMs have lost their disks.

@@ -22,6 +22,7 @@ export interface Authorization {
 	/** The token's roles in lower case, if they are known. */
 	readonly roles?: readonly string[] | undefined;
 	readonly cinder?: CachedToken['cinder'] | undefined;
+	readonly volumes?: CachedToken['volumes'] | undefined;
 	readonly tls?: TlsFiles;
 	/** How far our wall clock is ahead of Keystone's; null if Keystone sent no `issued_at`. */
 	readonly clockOffsetMs?: number | null;

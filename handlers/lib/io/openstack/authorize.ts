@@ -92,7 +92,9 @@ export function openAuthorize(
 	return async () => {
 		const first = await currentToken();
 		// Another request may have had this token refused during the await.
-		const { token, endpoint, nova, roles, cinder, offset_ms } = refusedTokens.has(first.token)
+		const { token, endpoint, nova, roles, cinder, volumes, offset_ms } = refusedTokens.has(
+			first.token,
+		)
 			? await currentToken()
 			: first;
 		return {
@@ -101,6 +103,7 @@ export function openAuthorize(
 			headers: { 'X-Auth-Token': token },
 			roles,
 			...(cinder && { cinder }),
+			...(volumes !== undefined && { volumes }),
 			tls: cloud.tls,
 			clockOffsetMs: offset_ms,
 			refreshCatalog,

@@ -122,6 +122,22 @@ export function cinderEndpoint(
 export const cinderTypes = ({ catalog = [] }: Pick<TokenDetails, 'catalog'>): string[] =>
 	serviceTypes['block-storage'].filter((name) => catalog.some(({ type }) => type === name));
 
+/** A Cinder that only another interface reaches still has volumes. One in another region has none for our Nova. */
+function volumesFieldOf(cloud: CloudConfig, issued: TokenDetails): Pick<CachedToken, 'volumes'> {
+	const [url, types, { region }] = [
+		cinderEndpoint(cloud, issued),
+		cinderTypes(issued),
+		cloud.nova ?? cloud,
+	];
+	const isInRegion = issued.catalog?.some(
+		({ type, endpoints }) =>
+			types.includes(type) &&
+			endpoints.some((one) => region === undefined || one.region === region),
+	);
+	// A token without a catalog shows nothing.
+	return { volumes: url ? { url } : isInRegion === false ? null : {} };
+}
+
 function cinderFieldOf(cloud: CloudConfig, issued: TokenDetails): Pick<CachedToken, 'cinder'> {
 	const [url, rules] = [cinderEndpoint(cloud, issued), issued.application_credential?.access_rules];
 	if (!url || !rules) return {};
@@ -177,6 +193,7 @@ export async function issueToken(
 			nova: novaOrPlacementEndpoint('compute', cloud, issued),
 			roles: rolesOf(issued),
 			...cinderFieldOf(cloud, issued),
+			...volumesFieldOf(cloud, issued),
 		};
 	} catch (cause) {
 		throw keystoneError(cloud, cause);

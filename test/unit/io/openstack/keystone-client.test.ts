@@ -126,6 +126,7 @@ test("a token keeps the lifetime that Keystone gave it, and records our clock's 
 		expires_at: now + 3_600_000,
 		offset_ms: 900_000,
 		roles: ['admin'],
+		volumes: null,
 	});
 });
 
@@ -276,6 +277,7 @@ test('a token is requested once, returned with the endpoints and the TLS files, 
 		endpoint: 'http://m:15868/v1',
 		nova: 'http://nova/v2.1',
 		roles: ['admin'],
+		volumes: null,
 		headers: { 'X-Auth-Token': 't1' },
 		tls: { caFile: '/ca.pem' },
 		clockOffsetMs: 0,

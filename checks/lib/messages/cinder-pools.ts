@@ -1,0 +1,34 @@
+/** What alerts say about Cinder's backends. */
+
+import { nameListText } from '#core/messages/text.ts';
+import type { PoolsDoubt } from '#core/model/cinder.ts';
+import { type HeldHost, isHealthy, thenRecover } from './hold-remedies.ts';
+
+const forgetBackendText =
+	'Cinder does not list a backend that is down or disabled, so hostmonitor remembers it. The runbook (block-unsafe) says how to forget one that was removed.';
+
+/** The parts of `block-unsafe` that differ if Cinder's pools are its cause. */
+export const poolsWording = (doubt: PoolsDoubt) =>
+	'backends' in doubt
+		? {
+				summary: "Cinder has volumes outside Ceph, which Ceph's blocklist cannot protect",
+				evidence: `Backends: ${nameListText(doubt.backends)}`,
+				next: 'remove fencing.block, and give each host a BMC and a PDU instead. Or remove those backends (runbook: block-unsafe).',
+				details: forgetBackendText,
+			}
+		: {
+				summary: "hostmonitor cannot tell whether all of Cinder's volumes are in Ceph",
+				evidence: `Cause: ${doubt.error}`,
+				next: "check cinder-api, cinder-scheduler and cinder-volume. After an upgrade, renew hostmonitor's credential.",
+			};
+
+/** The remedy for a host that serves volumes. */
+export const servedVolumesRemedy = (host: HeldHost) =>
+	isHealthy(host)
+		? {
+				next: 'move that backend to a host that runs no VMs. Otherwise nothing.',
+				details: forgetBackendText,
+			}
+		: thenRecover(`repair ${host.name}, to get those volumes back.`, host, {
+				details: `After a recovery, ${host.name} stays off. Its VMs that use those volumes cannot start elsewhere, and VMs on other hosts lack them, too.`,
+			});

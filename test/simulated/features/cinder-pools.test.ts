@@ -1,0 +1,108 @@
+/** What Cinder's backends mean for Ceph's blocklist, and for a host that serves volumes. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { recover } from '#cli/operate/recover.ts';
+import { status } from '#cli/operate/status/command.ts';
+import type { VirtualCinder } from '#cli/simulator/virtual-cinder.ts';
+import { startCloud } from './operated-cloud.ts';
+
+type Story = Awaited<ReturnType<typeof startCloud>>;
+
+const ceph = { name: 'c1@rbd#rbd', protocol: 'ceph' };
+const nfs = { name: 'c1@nfs#nfs', protocol: 'NFS' };
+const lvm = { name: 'n01@lvm#lvm', protocol: 'iSCSI', server: 'n01' };
+
+const isReported = ({ cloud }: Story) => cloud.masakari.rows.length > 0;
+
+/** Cuts n01 off together with its BMC, and returns whether it is then blocked and reported. */
+async function isEvacuatedByBlock(story: Story): Promise<boolean> {
+	const { cloud, wait } = story;
+	cloud.power.bmcReading = (host) => (host === 'n01' ? 'nothing' : 'on');
+	cloud.networks.cut('n01', cloud.time.seconds, Infinity);
+	await wait(400);
+	assert.equal(cloud.ceph.blocked.size > 0, isReported(story));
+	return isReported(story);
+}
+
+type Change = Partial<Pick<VirtualCinder, 'pools' | 'error'>>;
+/** Each change lasts for its seconds, after a time in which all pools were Ceph. */
+const blocks: readonly (readonly [string, readonly (readonly [Change, number])[], boolean])[] = [
+	['all pools are Ceph', [], true],
+	['Cinder has just failed', [[{ error: 'Cinder: 503' }, 60]], true],
+	['Cinder has long failed', [[{ error: 'Cinder: 503' }, 660]], false],
+	['Cinder has long listed no pool', [[{ pools: [] }, 660]], false],
+	['Cinder has just got NFS', [[{ pools: [ceph, nfs] }, 0]], false],
+	[
+		'a backend on NFS is down',
+		[
+			[{ pools: [ceph, nfs] }, 60],
+			[{ pools: [ceph] }, 900],
+		],
+		false,
+	],
+];
+for (const [situation, changes, isBlocked] of blocks) {
+	test(`a host is ${isBlocked ? '' : 'not '}blocked if ${situation}`, async () => {
+		const story = await startCloud({ features: ['block'] });
+		story.cloud.cinder.pools = [ceph];
+		await story.wait(320);
+		for (const [change, seconds] of changes) {
+			Object.assign(story.cloud.cinder, change);
+			await story.wait(seconds);
+		}
+		assert.equal(await isEvacuatedByBlock(story), isBlocked);
+		if (!isBlocked) assert.match(story.pages()[0]?.text ?? '', /--is-off/);
+	});
+}
+
+test('a backend outside Ceph raises block-unsafe, and a block follows once its record is deleted', async () => {
+	const story = await startCloud({ features: ['block'] });
+	const { cloud, until, events } = story;
+	cloud.cinder.pools = [ceph, nfs];
+	await until(() => events.some(({ code }) => code === 'block-unsafe'));
+	assert.match(events.at(-1)?.text ?? '', /c1@nfs \(NFS\)/);
+	cloud.cinder.pools = [ceph];
+	cloud.kv.deleteCas('pools/cinder/', cloud.kv.read('pools/cinder/')?.ModifyIndex ?? 0);
+	assert.equal(await isEvacuatedByBlock(story), true);
+});
+
+test('a host that serves volumes is not protected, stays held when its backend is down, and recover opens that', async () => {
+	const story = await startCloud();
+	const { cloud, wait, run, until, pages } = story;
+	cloud.cinder.pools = [ceph, lvm];
+	await wait(70);
+	assert.match(
+		(await run(status)).text,
+		/3 of 4 hosts are protected[\s\S]*held-by-disks[\s\S]*n01@lvm/,
+	);
+	cloud.machine('n01').enter('hung');
+	await wait(900);
+	assert.deepEqual([isReported(story), [...cloud.power.poweredOff]], [false, []]);
+	assert.match(pages()[0]?.text ?? '', /it serves volumes.*recover n01/);
+	assert.match((await run(recover, 'n01 --reason test')).text, /it serves the volumes/);
+	await until(() => isReported(story));
+});
+
+for (const [situation, fencing, change] of [
+	[
+		'another host serves volumes',
+		'power-off',
+		{ pools: [{ ...lvm, name: 'n02@lvm#lvm', server: 'n02' }] },
+	],
+	[
+		'it runs the volume service of an array',
+		'power-off',
+		{ pools: [{ ...nfs, name: 'n01@nfs#nfs' }] },
+	],
+	['the credential may not list pools', 'power-off', { pools: [lvm], error: 'Cinder: 401' }],
+	['the matrix alone decides', 'none', { pools: [lvm] }],
+] as const) {
+	test(`a host is not held for volumes if ${situation}`, async () => {
+		const story = await startCloud({ fencing });
+		Object.assign(story.cloud.cinder, change);
+		await story.wait(70);
+		story.cloud.machine('n01').enter('hung');
+		await story.until(() => isReported(story));
+	});
+}
