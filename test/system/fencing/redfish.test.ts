@@ -70,7 +70,8 @@ async function startBmc(
 		for (const host of Object.keys(hosts)) await read(host, limits);
 		return Object.fromEntries(owners);
 	};
-	return { off, fence: openFence(file, limits), readOwners };
+	const isOn = (host: string) => openBmcOwners(loadFencing(file)).readWithPower(host, limits);
+	return { off, fence: openFence(file, limits), readOwners, isOn };
 }
 
 test('the only system of a BMC is powered off without systems_uri', async (t) => {
@@ -103,6 +104,15 @@ test("each host's identity selects its own of several systems", async (t) => {
 	assert.deepEqual([(await fence.powerOff('n1')).ok, off], [true, ['b']]);
 	assert.deepEqual(await fence.readPower('n2'), { kind: 'on' });
 });
+
+for (const identities of [undefined, { n1: { uuid: uuidOf('a') } }]) {
+	test(`a BMC at rest tells its power without a fence agent, ${identities ? 'with' : 'without'} identities`, async (t) => {
+		const { isOn, off } = await startBmc(t, ['a'], { n1: {} }, identities);
+		const before = await isOn('n1');
+		off.push('a');
+		assert.deepEqual([before, await isOn('n1')], [true, false]);
+	});
+}
 
 test('of two hosts that name a BMC with one system, only its owner uses it (I10)', async (t) => {
 	const identities = { n1: { uuid: uuidOf('b') }, n2: { uuid: uuidOf('a') } };
