@@ -8,12 +8,16 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { openNova } from '#core/io/openstack/nova-client.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
 import { runBundle } from '#test/support/bundle.ts';
 import { type CloudObserver, observeCloud } from '#test/support/clusters/installed-cloud.ts';
 import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { type Bmc, startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
 import { findingLinePattern, healthyPipelinePattern } from '#test/support/findings.ts';
+import { listAt } from '#test/support/openstack/real-keystone.ts';
+import { whilePaused } from '#test/support/openstack/service.ts';
 import {
 	computeHosts,
 	type OpenStackCloud,
@@ -64,7 +68,7 @@ const installWithDefaultFencing = (vm_disks?: 'shared') =>
 	});
 
 before(async () => {
-	const started = await startOpenStackCloud({ hostsWithoutVms: rowHosts, masakariWaitSeconds: 1 });
+	const started = await startOpenStackCloud({ hostsWithoutVms: rowHosts, masakariWaitSeconds: 15 });
 	testbed = { ...started, ...observeCloud(started.cloud) };
 	for (const host of computeHosts) bmcs.set(host, await startBmc());
 	writeFencingFile(file, Object.fromEntries([...bmcs].map(([host, bmc]) => [host, bmc.options])));
@@ -132,6 +136,74 @@ test('without vm_disks, a host whose VM boots from an image is not called protec
 			return protection[healthyHost]?.why.holds?.[0]?.kind === 'local-disks';
 		},
 		{ timeoutMs, what: 'status to name the local disks' },
+	);
+});
+
+test('with the defaults, a dead host with a local disk stays held while Nova lists none of its VMs', async () => {
+	const { rest, sql, novaUrl } = testbed.openstack;
+	const untilHeldFor = (cause: RegExp) =>
+		testbed.until(
+			`${healthyHost} held, because ${cause}`,
+			({ views }) =>
+				Object.values(views).every(({ value }) =>
+					value.hosts
+						.get(healthyHost)
+						?.holds.some((hold) => hold.gate === 'disks' && cause.test(causeText(hold))),
+				),
+			timeoutMs,
+		);
+	bmcOf(healthyHost).setPower('off');
+	await testbed.kill(healthyHost);
+	await untilHeldFor(/local disks of/);
+	// Each query for VMs joins this table, and no query for services does.
+	await sql('nova', 'alter table instance_info_caches rename to hidden');
+	try {
+		const list = await rest('GET', `${novaUrl}/servers/detail?all_tenants=1&host=${healthyHost}`);
+		assert.deepEqual(listAt(list, 'servers'), [], 'Nova answers 200');
+		await untilHeldFor(/Nova: 500/);
+	} finally {
+		await sql('nova', 'alter table hidden rename to instance_info_caches');
+	}
+	await untilHeldFor(/local disks of/);
+	assert.ok(!(await readReportedHosts()).includes(healthyHost));
+});
+
+test("with the defaults, a host that boots during Masakari's wait is not evacuated (I12)", async () => {
+	const { openstack, nova } = testbed;
+	await hostmonitor('recover', healthyHost, '--reason', 'the disks may go', '--yes');
+	const reported = await testbed.until('reported', notifiedIncident(healthyHost), timeoutMs);
+	assert.ok(reported.nova?.down_at, `it is not forced down: ${reported.nova?.error}`);
+	await nova.untilService(healthyHost, 'disabled', 'down');
+	// The pause stretches the wait, however long the host needs on this machine.
+	await whilePaused(openstack.service('masakari-engine'), async () => {
+		bmcOf(healthyHost).setPower('on');
+		await testbed.start(healthyHost);
+		await nova.untilService(healthyHost, 'disabled', 'up');
+	});
+	await testbed.until('failed', notifiedIncident(healthyHost, 'failed'), timeoutMs);
+	const records = `select status from migrations where source_compute = '${healthyHost}'`;
+	assert.deepEqual(
+		[await openstack.sql('nova', records), bmcOf(healthyHost).powerOffCount()],
+		[[], 0],
+	);
+});
+
+test("a hypervisor's VMs leave out one that is soft-deleted, as Nova's list does", async () => {
+	const { masakariUrl, novaUrl, issueToken, sql } = testbed.openstack;
+	const headers = { 'X-Auth-Token': await issueToken('monitor', 'service') };
+	const client = openNova(async () => ({ endpoint: masakariUrl, nova: novaUrl, headers }), {
+		signal: new AbortController().signal,
+		timeoutMs,
+		connectTimeoutMs: timeoutMs,
+		now: Date.now,
+	});
+	const before = await client.readVmIds(healthyHost);
+	assert.ok(before.ok && before.value.length > 0);
+	await sql('nova', `update instances set vm_state = 'soft-delete' where host = '${healthyHost}'`);
+	const none = { ok: true, value: [] };
+	assert.deepEqual(
+		[await client.readVms(healthyHost), await client.readVmIds(healthyHost)],
+		[none, none],
 	);
 });
 
