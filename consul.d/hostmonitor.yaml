@@ -25,8 +25,8 @@ mode: observe
 #     - { health: [down, down, down], action: [recovery] }
 # matrix_file: matrix.yaml
 
-# Two choices are yours. Until you make them, a host that the matrix calls failed is held, and you
-# get an alert. With both lines as they stand here, the matrix alone leads to the notification.
+# Three choices are yours. Until you make them, a host that the matrix calls failed is held, and you
+# get an alert. With the first two lines as they stand here, the matrix alone leads to the notification.
 #
 # 1. How hostmonitor knows that a failed host's VMs have stopped. See docs/fencing.md.
 # verify, the default: it waits until the BMC in fencing.yaml, or you, confirm that the host is off.
@@ -39,6 +39,13 @@ mode: observe
 # shared: all hosts keep them in one Ceph pool or NFS export, so an evacuation keeps them.
 # local: they are on their host. You accept that an evacuation erases them.
 # vm_disks: shared
+#
+# 3. Who deletes a dead host's queue in RabbitMQ, from which that host could start a VM that runs
+# elsewhere. See docs/openstack-settings.md#rabbitmq. `fencing: { mode: none }` waives this choice.
+# By default, a failed host with a stopped or busy VM is held until you run `hostmonitor recover`.
+# A url: hostmonitor deletes the queue through RabbitMQ's management API.
+# `rabbitmq: none`: nobody does. You accept that a VM can run twice.
+# rabbitmq: { url: "http://10.0.0.10:15672" }
 
 # The grace period before a failed host is reported. By default, a host that is down on all networks
 # waits 45 s, and one that is still up on some network 60 s. If you set confirm, they wait confirm

@@ -107,7 +107,7 @@ describe('hostmonitor', () => {
 
 	test('validate --online is ready to act in mode observe, once no point is open', async (t) => {
 		const incomplete = await runCli(0, 'validate --online');
-		assert.match(incomplete, /\nchecklist\n(.*\n){12}not ready to act.* alarms, retries, queues$/);
+		assert.match(incomplete, /\nchecklist\n(.*\n){12}not ready to act.* alarms, retries$/);
 		const rabbitmq = await startRabbitmq({ username: 'hostmonitor', password: 'secret' });
 		t.after(() => rabbitmq.close());
 		writeFileSync(`${config}.password`, 'secret', { mode: 0o600 });

@@ -39,7 +39,9 @@ function observedOutlook(
 
 function heldSummary(host: HeldHost, holds: readonly Hold[]): string {
 	const { name, only, vms } = host;
-	const would = holds[0]?.kind === 'disks-unknown' ? 'might' : 'would';
+	const would = ['disks-unknown', 'queue-unknown'].includes(holds[0]?.kind ?? '')
+		? 'might'
+		: 'would';
 	if (isHealthy(host)) return `${name} is up, but ${would} not be evacuated if it failed now`;
 	if (only && Object.values(only).every((health) => health === 'left'))
 		return `${name} has left Consul on ${briefNetworksText(Object.keys(only))}: ${vmsText(vms, 'may be cut off')}`;

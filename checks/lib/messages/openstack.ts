@@ -258,7 +258,8 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	}),
 	'vms-unlisted': ({ of }) => ({
 		summary: `Nova did not list the VMs of ${of}`,
-		outlook: 'While that fails, vm_disks: ask holds every failed host.',
+		outlook:
+			'While that fails, vm_disks: ask holds every failed host, as does the lack of the section rabbitmq.',
 		next: `check Nova's speed, the permissions in ${permissions}, and Neutron's service_type in docs/openstack-settings.md#each-service-needs-its-service_type.`,
 	}),
 	'nova-refuses': ({ request, tokenFault, cinderType }) =>

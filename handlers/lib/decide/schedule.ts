@@ -7,6 +7,7 @@ import type { UptimeSeconds } from '../base/time.ts';
 import { isOnlyObserved } from '../model/hold.ts';
 import { isFencedInStorm } from '../model/incident.ts';
 import { maxParallelRequests } from '../model/selection.ts';
+import { reportsInTurn } from '../model/settings.ts';
 import { actionAfterStormHold } from '../model/storm-hold-end.ts';
 import { timers, timersMs } from '../model/timers.ts';
 import type { HostState } from '../model/view.ts';
@@ -68,7 +69,8 @@ export function rackStep(ready: readonly ScheduledRecovery[], context: PlanConte
 /**
  * Returns the step with further ready hosts of a fenced rack that need the same force-down or
  * notification. Each of these steps observes the cloud and reads a BMC first. One host at a time, a
- * rack would take minutes, and the proofs of its last hosts would expire meanwhile.
+ * rack would take minutes, and the proofs of its last hosts would expire meanwhile. But the
+ * notifications have to take turns if several engines may retry (`gates/turns.ts`).
  */
 export function withRestOfRack(
 	step: Step,
@@ -77,6 +79,7 @@ export function withRestOfRack(
 ): Step {
 	if (step.kind !== 'force-down' && step.kind !== 'notify') return step;
 	if (!isRecoveredByTime(step.host, context)) return step;
+	if (step.kind === 'notify' && reportsInTurn(context.settings)) return step;
 	const alongWith = ready.flatMap(({ step: other }) =>
 		other !== step &&
 		other.kind === step.kind &&

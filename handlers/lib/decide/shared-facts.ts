@@ -8,9 +8,11 @@ import { racksByName } from '../model/racks.ts';
 import { hostsIn } from '../model/snapshot.ts';
 import type { SharedWorld, World } from '../model/world.ts';
 import { recordedReturns } from './closing.ts';
+import { recentRecoveries } from './follow-up.ts';
 import { deadDestinations } from './gates/destinations.ts';
 import { stoppedNotificationsByHost } from './gates/masakari.ts';
 import { hostsCountedInRateLimit } from './gates/storm.ts';
+import { hostsWithUnfinishedNotification } from './gates/turns.ts';
 import { sharedAddresses } from './host/crash-kernel.ts';
 import { controllersWithoutNova, summarizeNova } from './host/heartbeats.ts';
 import { listedHashes } from './host/listed-by-nova.ts';
@@ -38,6 +40,12 @@ export function withSharedFacts(world: World): SharedWorld {
 		listedHashes: once(() => listedHashes(stored)),
 		rateLimitedHosts: once(() => hostsCountedInRateLimit(world)),
 		stoppedNotifications: once(() => stoppedNotificationsByHost(world)),
+		hostsWithUnfinishedNotification: once(() =>
+			hostsWithUnfinishedNotification(
+				world,
+				recentRecoveries(world).map(({ record }) => record),
+			),
+		),
 		unpairedNames: once(() => unpairedNames(masakari?.ok ? masakari.hosts : new Map(), snapshots)),
 		// These are returns from a held outage, and not the early returns of fenced hosts.
 		recordedReturns: once(() => recordedReturns(world)),

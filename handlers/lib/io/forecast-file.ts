@@ -31,6 +31,10 @@ export function readForecastOfDownHosts(cacheDir: string, now: EpochMs) {
 export const readForecastOfOwnDisks = (cacheDir: string, now: EpochMs) =>
 	readForecast(cacheDir, now)?.own_disks_by_host ?? null;
 
+/** Returns by host how many of its VMs are not `ACTIVE`, or null without a forecast. */
+export const readForecastOfInactiveVms = (cacheDir: string, now: EpochMs) =>
+	readForecast(cacheDir, now)?.inactive_vms_by_host ?? null;
+
 /** Returns the hosts that the forecast takes for failed, although Nova may have them up. */
 export function readForecastRequest(
 	cacheDir: string,

@@ -119,7 +119,7 @@ export const reasons = {
 	requestIsLate:
 		'OpenStack is so slow that the fencing confirmation has expired before the request',
 	novaIsSlow: 'Nova is slow, and another process waits for its answer',
-	noKeystone: 'vm_disks is not set, and without Keystone no VM can be listed',
+	noKeystone: 'without Keystone no VM can be listed',
 	noForecast: 'the check hostmonitor-room has no current list of VMs',
 	vmsOmitted: (host: string) =>
 		`Nova has left VMs out of its list of ${host}. Check that its cells are up`,

@@ -97,6 +97,10 @@ export interface Causes {
 	'nova-omits-host': unknown;
 	/** Nova would send VMs to these hosts, which have failed, too. */
 	'nova-has-failed-hosts': { names: readonly string[] };
+	/** hostmonitor cannot delete the host's queue in RabbitMQ, in which a start may wait for so many VMs. */
+	'keeps-queue': { vms: number };
+	/** The same, if the VMs of the host are not known. `error` is null if Nova has not been queried yet. */
+	'queue-unknown': { error: string | null };
 	'masakari-unreadable': { error: string };
 	/** Masakari does not accept the host's name in a notification. */
 	'name-refused': unknown;
@@ -124,6 +128,8 @@ export interface Causes {
 	};
 	/** Masakari would refuse the notification as a duplicate before `until`. */
 	'too-soon': { until: EpochMs };
+	/** Several of Masakari's engines may retry, and these hosts have unfinished notifications. */
+	'waits-for-turn': { names: readonly string[] };
 	/** This controller runs with `mode: observe`. */
 	observing: unknown;
 }

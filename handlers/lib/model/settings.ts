@@ -76,11 +76,25 @@ export interface Settings
 	readonly requiredHaKey?: string;
 	/** `masakari.wait`. No power-off or notification depends on it, and it is not part of the digest. */
 	readonly masakariWaitMs?: number;
-	/** `masakari.retrying_engines`. Only `restart-vms` and `evacuate_vms` depend on it, and it is not part of the digest. */
+	/** `masakari.retrying_engines`. Unless it is 1, hosts are reported in turn. It is not part of the digest. */
 	readonly retryingEngines?: number;
 	/** The configuration has the section `rabbitmq`. It is not part of the digest. */
 	readonly deletesQueues?: true;
+	/** `rabbitmq: none`: the operator accepts that a dead host keeps its queue. It is not part of the digest. */
+	readonly keepsQueues?: true;
 }
+
+/** Whether the operator has neither given a login in RabbitMQ, nor waived the holds that replace it. */
+export const holdsForQueues = ({ fencing, deletesQueues, keepsQueues }: Settings): boolean =>
+	fencing.mode !== 'none' && !deletesQueues && !keepsQueues;
+
+/** Whether a gate needs Nova's list of each failed host's VMs. */
+export const needsVmLists = (settings: Settings): boolean =>
+	!!settings.holdsForDisks || holdsForQueues(settings);
+
+/** Whether a notification waits for the end of the others. By default, each of Masakari's engines retries. */
+export const reportsInTurn = ({ fencing, retryingEngines }: Settings): boolean =>
+	fencing.mode !== 'none' && retryingEngines !== 1;
 
 /** Returns the longer of `storm.recover_after` and `fencing.block_after`, or 0 if neither is set. */
 export const longestStormHoldMs = ({ storm, fencing }: Settings): number =>

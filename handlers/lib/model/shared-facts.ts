@@ -27,6 +27,8 @@ export interface SharedFacts {
 	readonly rateLimitedHosts: () => readonly string[];
 	/** By the uuid of a host in Masakari, its STOPPED notifications, newest first. */
 	readonly stoppedNotifications: () => ReadonlyMap<string, readonly NotificationRow[]>;
+	/** Masakari's names of the hosts whose STOPPED notifications may be unfinished. */
+	readonly hostsWithUnfinishedNotification: () => readonly string[];
 	/** By short name, the hosts in Masakari that are paired with no host in Consul. */
 	readonly unpairedNames: () => ReadonlyMap<string, readonly string[]>;
 	/** The names of the hosts whose return from a held outage has just been recorded. */

@@ -164,14 +164,19 @@ export interface World {
 export interface Readiness {
 	/** The hosts that have no entry in the fencing file. */
 	readonly hostsWithoutBmc: ReadonlySet<string>;
-	/**
-	 * By a host's name in Nova, how many of its VMs have a disk that is no volume, according to the
-	 * capacity forecast. A host without such a VM is absent. `error` says why there is no count.
-	 */
-	readonly ownDisks:
-		| { readonly ok: true; readonly byName: Readonly<Record<string, number>> }
-		| { readonly ok: false; readonly error: string };
+	/** The VMs that have a disk which is no volume. */
+	readonly ownDisks: ForecastCounts;
+	/** The VMs that are not `ACTIVE`. Absent if no gate depends on them. */
+	readonly inactiveVms?: ForecastCounts;
 }
+
+/**
+ * By a host's name in Nova, how many VMs of some kind it has, according to the capacity forecast. A host
+ * without such a VM is absent. `error` says why there is no count.
+ */
+type ForecastCounts =
+	| { readonly ok: true; readonly byName: Readonly<Record<string, number>> }
+	| { readonly ok: false; readonly error: string };
 
 /** The world, plus what the decisions about all its hosts have in common. */
 export interface SharedWorld extends World {

@@ -2,6 +2,7 @@
 
 import type { Context } from '../context.ts';
 import { hostsNeedingVmList, nameInMasakari, needsSecondSource } from '../decide/gates/disks.ts';
+import { mayEndQueueHold } from '../decide/gates/kept-queue.ts';
 import { evaluateHosts } from '../decide/host/evaluate.ts';
 import { hostsOfConsul } from '../decide/network/masakari-names.ts';
 import { servicesByName } from '../decide/network/service-names.ts';
@@ -10,6 +11,7 @@ import { reasons } from '../messages/reasons.ts';
 import { rekeyByHost } from '../model/host-match.ts';
 import type { ComputeService, ComputeServices, Vm, VmsOnHost } from '../model/openstack.ts';
 import { mapWithLimit } from '../model/selection.ts';
+import { needsVmLists } from '../model/settings.ts';
 import { vmListOf } from '../model/stored-vm-lists.ts';
 import { downVmsOf } from '../model/vm-list.ts';
 import type { World } from '../model/world.ts';
@@ -89,8 +91,8 @@ export async function readAllVms(
 const maxParallelVmLists = 32;
 
 /**
- * Adds to the world the VMs of its failed hosts and of `extraHosts`. That is needed only with
- * `vm_disks: ask`, where the gate `disks` holds a host if an evacuation would erase local disks.
+ * Adds to the world the VMs of its failed hosts and of `extraHosts`. That is needed only if a gate
+ * depends on them: with `vm_disks: ask`, or without a login in RabbitMQ.
  * Hosts in `cached` are not read again.
  */
 export async function readVmsIntoWorld<W extends World>(
@@ -99,12 +101,16 @@ export async function readVmsIntoWorld<W extends World>(
 	cached?: World['vms'],
 	extraHosts: readonly string[] = [],
 ): Promise<W> {
-	if (!world.settings.holdsForDisks) return world;
+	if (!needsVmLists(world.settings)) return world;
 	const evaluated = evaluateHosts(world);
 	const readVms = async (host: string, name: string): Promise<VmsOnHost> => {
 		if (!nova) return { ok: false, error: reasons.noKeystone };
 		const last = evaluated.get(host)?.last;
-		const list = await readAllVms(name, nova, (vms) => needsSecondSource(vms, last));
+		const list = await readAllVms(
+			name,
+			nova,
+			(vms) => needsSecondSource(vms, last) || mayEndQueueHold(vms, last, world.settings),
+		);
 		// Not every Nova shows us its hypervisors, so our own list of this outage can object too.
 		const hasVmsLeft = downVmsOf(vmListOf(host, world.stored)).some(({ on }) => on === undefined);
 		return list.ok && list.value.length === 0 && hasVmsLeft

@@ -26,6 +26,7 @@ import type { Nova } from '../io/openstack/nova-client.ts';
 import { putHeartbeats, putListedHosts, readStored } from '../kv/store.ts';
 import { reasons } from '../messages/reasons.ts';
 import { type ComputeServices, isCurrentFor, type MasakariFacts } from '../model/openstack.ts';
+import { holdsForQueues } from '../model/settings.ts';
 import { timers } from '../model/timers.ts';
 import {
 	correctedWallTime,
@@ -304,14 +305,19 @@ export const withCurrentOverrides = async (world: World, context: Context): Prom
 export const observeRoutinely = (context: Context): Promise<World> =>
 	observe(context, undefined, undefined, { skipsSlowApis: true });
 
-function readReadiness(world: World, { fence, nova, readOwnDisks }: Context): Readiness {
-	const { fencing, holdsForDisks } = world.settings;
-	const hosts = fencing.mode === 'none' ? [] : [...hostsOfConsul(world)];
-	const byName = nova && holdsForDisks && readOwnDisks?.();
-	const error = nova ? reasons.noForecast : reasons.noKeystone;
+function readReadiness(world: World, context: Context): Readiness {
+	const { fence, nova, readOwnDisks, readInactiveVms } = context;
+	const { settings } = world;
+	const hosts = settings.fencing.mode === 'none' ? [] : [...hostsOfConsul(world)];
+	const countsBy = (read: Context['readOwnDisks']): Readiness['ownDisks'] => {
+		const byName = nova && read?.();
+		const error = nova ? reasons.noForecast : reasons.noKeystone;
+		return byName ? { ok: true, byName } : { ok: false, error };
+	};
 	return {
 		hostsWithoutBmc: new Set(fence.hostsWithoutEntry(hosts)),
-		ownDisks: byName ? { ok: true, byName } : { ok: false, error },
+		ownDisks: countsBy(settings.holdsForDisks && readOwnDisks),
+		...(holdsForQueues(settings) && { inactiveVms: countsBy(readInactiveVms) }),
 	};
 }
 

@@ -24,6 +24,7 @@ import { openFence } from '../io/fence/fence-agents.ts';
 import { startFencingProcess } from '../io/fence/fencing-process.ts';
 import {
 	readForecastOfDownHosts,
+	readForecastOfInactiveVms,
 	readForecastOfOwnDisks,
 	requestForecast,
 } from '../io/forecast-file.ts';
@@ -194,6 +195,7 @@ export async function openContextWith(
 		}),
 		requestForecast: (names) => requestForecast(config.cacheDir, names, systemClock.now()),
 		readForecast: () => readForecastOfDownHosts(config.cacheDir, systemClock.now()),
+		readInactiveVms: () => readForecastOfInactiveVms(config.cacheDir, systemClock.now()),
 		readOwnDisks: () => readForecastOfOwnDisks(config.cacheDir, systemClock.now()),
 		startKdumpListener: () => startKdumpListener(config.file),
 		startPatientCycles: () =>

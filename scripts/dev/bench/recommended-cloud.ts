@@ -49,7 +49,9 @@ export async function startRecommendedCloud(hostCount: number, dist: string) {
 	cloud.configure({
 		...recommended,
 		fencing: { ...recommended.fencing, file: file('fencing.yaml') },
-		masakari: { wait: recommended.masakari.wait },
+		masakari: { wait: recommended.masakari.wait, retrying_engines: 1 },
+		// This cloud has no broker.
+		rabbitmq: 'none',
 		// The rack must stay held while it is measured.
 		storm: { recover_after: '1h' },
 		events: { run: ['/bin/true'] },

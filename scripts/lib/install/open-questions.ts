@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ConfigError } from '#core/base/errors.ts';
 import { loadFencing } from '#core/io/config/load-config.ts';
+import { holdsForQueues } from '#core/model/settings.ts';
 import type { Config } from '#core/schema/files/config.ts';
 
 /** `ask` needs Keystone, without which no VM can be listed. */
@@ -20,7 +21,10 @@ const disksQuestion = (config: Config) =>
 const fencingQuestion = (file: string) =>
 	`${file} is missing or has no hosts, so every failed host waits until you confirm that it is off. List the BMCs: see docs/fencing.md. Only if you accept that two copies of a VM can write to one disk, write fencing: { mode: none }`;
 
-/** Returns a text for each of the two questions that the files leave open, with its choices. */
+const queuesQuestion =
+	'rabbitmq is not set or is empty, so a failed host waits for you unless Nova shows that all its VMs run. A dead host keeps its queue in RabbitMQ, and at its boot can start a VM that runs elsewhere. Give hostmonitor a login to delete that queue: see docs/openstack-settings.md#rabbitmq. Only if you accept that risk, write rabbitmq: none';
+
+/** Returns a text for each of the three questions that the files leave open, with its choices. */
 export function openQuestions(config: Config): string[] {
 	const { declared, fencingFile, vmDisks } = config;
 	// The author of `off` may have meant `none`.
@@ -29,6 +33,7 @@ export function openQuestions(config: Config): string[] {
 	return [
 		...(isFencingOpen ? [fencingQuestion(fencingFile)] : []),
 		...(vmDisks === undefined ? [disksQuestion(config)] : []),
+		...(holdsForQueues(config.settings) ? [queuesQuestion] : []),
 	];
 }
 

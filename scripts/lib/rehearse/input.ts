@@ -36,6 +36,8 @@ export interface RehearsalInput {
 	readonly mayLackKeys?: boolean;
 	/** The configuration has an event program, so an operator would be told. */
 	readonly hasEvents?: boolean;
+	/** Masakari is reached without Keystone, so no VM can be listed. */
+	readonly lacksKeystone?: boolean;
 	/** There is no fencing file, and KV has no result of a fencing check that would show BMCs. */
 	readonly lacksFencingFile?: boolean;
 }

@@ -68,6 +68,10 @@ const causeExplanations = ({ storm, fencing, hub }: Settings): TextByCause => ({
 		'The controllers keep the failure on record, and notify Masakari once it is available again.',
 	'serves-volumes':
 		'A host that serves volumes waits for an operator, because VMs on all hosts would lack those while it is off.',
+	'queue-unknown':
+		'Without the section rabbitmq, a host waits for an operator unless Nova shows that all its VMs run.',
+	'waits-for-turn':
+		'Unless masakari.retrying_engines is 1, a host is reported only once Masakari has finished with the previous one.',
 	'local-disks':
 		'An evacuation erases local VM disks, so with vm_disks: ask an operator must approve it. In this simulation every host has one VM with a local disk.',
 	left: 'A host whose Consul agents left gracefully is not evacuated, because the shutdown was probably planned. VMs that were still on it stay down.',

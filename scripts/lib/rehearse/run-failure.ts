@@ -314,7 +314,8 @@ async function simulateOperator(
 	const hostsToSwitchOff = waitingHosts().filter(
 		(host) =>
 			recorder.states.currentOf(host) === 'unproven' ||
-			recorder.lastHolds.get(host)?.gate === 'disks',
+			recorder.lastHolds.get(host)?.gate === 'disks' ||
+			recorder.lastHolds.get(host)?.kind === 'queue-unknown',
 	);
 	if (hostsToSwitchOff.length > 0)
 		operatorActions.push(await runOperatorAction('switchOff', hostsToSwitchOff, run));

@@ -6,7 +6,7 @@
 import { bmcFaultsCodec } from '#core/codecs/bmc-faults.ts';
 import { closedIncidentCodec } from '#core/codecs/incident.ts';
 import { escapeForKey } from '#core/model/names.ts';
-import { longestStormHoldMs } from '#core/model/settings.ts';
+import { holdsForQueues, longestStormHoldMs } from '#core/model/settings.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud } from '../simulator/cloud.ts';
@@ -69,6 +69,8 @@ export class Testbed {
 		const hasWatches = bystanders.length > 0 || hosts.length <= 20;
 		for (const controller of cloud.controllers)
 			Object.assign(controller, { hasWatches, clockOffsetMs: 0 });
+		// Every failed host is then held for its queue, which the report must show.
+		if (input.lacksKeystone && holdsForQueues(settings)) cloud.power.hasNova = false;
 		cloud.power.hasEntry = () => !hasNoBmcs(input);
 		cloud.power.bmcReading = (host, controller) => {
 			const faults = stored.bmcs[controller]?.value.faults;

@@ -133,11 +133,11 @@ export class VirtualNova {
 		return this.vms.filter((vm) => vm.host === host && vm.state !== 'deleted');
 	}
 
-	/** By host, how many of its VMs have a local disk, as the capacity forecast would count them. */
-	countLocalDisks(): Record<string, number> {
+	/** By host, how many of its VMs are of some kind, as the capacity forecast would count them. */
+	countVms(isCounted: (vm: VirtualVm) => boolean): Record<string, number> {
 		const counts: Record<string, number> = {};
-		for (const { host, state, hasLocalDisk } of this.vms)
-			if (hasLocalDisk && state !== 'deleted') counts[host] = (counts[host] ?? 0) + 1;
+		for (const vm of this.vms)
+			if (isCounted(vm) && vm.state !== 'deleted') counts[vm.host] = (counts[vm.host] ?? 0) + 1;
 		return counts;
 	}
 

@@ -169,11 +169,15 @@ for (const [count, obstacle] of [
 	[undefined, /several of its engines may retry, because masakari.retrying_engines is not set/],
 ] as const) {
 	test(`with ${count ?? 'an unknown number of'} retrying engines, Masakari's work on another host ${obstacle ? 'delays an' : 'delays no'} evacuation`, async () => {
-		const otherSettings = { masakari: { cloud: 'monitor', retrying_engines: count } };
-		const { cloud, run, until, copies } = await afterEngineRestart({ otherSettings });
+		const { cloud, run, until, copies } = await afterEngineRestart();
 		cloud.engine.waitSeconds = 150;
 		cloud.machine('n02').fail('hung', 20);
 		await until(() => cloud.masakari.rows[1]?.status === 'running');
+		// With this number from the start, n02 would have waited for its turn.
+		for (const controller of cloud.controllers) {
+			const { retryingEngines: _, ...others } = controller.settings;
+			controller.settings = { ...others, ...(count && { retryingEngines: count }) };
+		}
 		const { text } = await run(restartVms, 'n01');
 		assert.deepEqual(copies(), obstacle ? [0, 0] : [1, 1], text);
 		if (obstacle) assert.match(text, obstacle);

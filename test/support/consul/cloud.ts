@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { renderClient, renderServer, renderWatchesAndChecks } from '#cli/install/agent-config.ts';
 import { fromRoot } from '#cli/repository.ts';
 import { valueAt } from '#core/schema/validate.ts';
-import { waivers } from '#test/support/waivers.ts';
+import { waivers, withWaivers } from '#test/support/waivers.ts';
 import { eventually } from '../eventually.ts';
 import { atExit, claimCloudNumber, hostAddress, killMarked } from '../processes.ts';
 import { type Agent, consulVersion, createAgent } from './agent.ts';
@@ -326,7 +326,12 @@ function createHost(name: string, role: Host['role'], dir: string, agents: reado
 			const file = join(dir, 'hostmonitor.yaml');
 			// Probes are off: all hosts share one kernel here, so a refused connection proves nothing.
 			// The default `cache_dir` would be shared by all hosts, and only root may create it.
-			const content = { networks, agent_probe: false, cache_dir: 'cache', ...waivers, ...settings };
+			const content = {
+				networks,
+				agent_probe: false,
+				cache_dir: 'cache',
+				...withWaivers(settings),
+			};
 			// A check may be reading it.
 			writeFileSync(`${file}.new`, `${JSON.stringify(content, null, '\t')}\n`);
 			renameSync(`${file}.new`, file);

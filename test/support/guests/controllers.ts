@@ -99,6 +99,7 @@ export async function createControllers(
 		networks: byNetwork((network) => ({ http_addr: `unix:///run/consul/${network}.sock` })),
 		masakari: { cloud: 'monitor', retrying_engines: 1 },
 		...waivers,
+		rabbitmq: 'none',
 		events: { run: ['/bin/sh', '-c', 'printf "%s\\n" "$(cat)" >>"$0"', eventsFile] },
 		agents: {
 			networks: byNetwork((_, index) => ({

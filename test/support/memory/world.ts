@@ -53,7 +53,7 @@ export const [now, uptime] = [Date.parse('2026-11-22T12:00:00Z'), 5000];
 const { returnToService: _, ...defaults } = defaultsOf(decisionSettings);
 const { file: _file, kdump: _kdump, ...fencingDefaults } = defaults.fencing;
 
-/** The product's settings with `confirm: 15s`, and the defaults for everything else. */
+/** The product's settings with `confirm: 15s`, no fencing, `rabbitmq: none`, one engine that retries, and otherwise the defaults. */
 export const settings: Settings = {
 	...defaults,
 	networks,
@@ -63,6 +63,8 @@ export const settings: Settings = {
 	matrix: defaultMatrix(networks),
 	confirmMs: 15_000,
 	fencing: { mode: 'none' },
+	keepsQueues: true,
+	retryingEngines: 1,
 };
 
 export const { hosts: defaultHosts, storm: defaultStorm } = defaults;

@@ -1,6 +1,6 @@
 /**
  * What outlasts a dead host in the real programs: the requests in its queue in RabbitMQ, other agents' view of
- * it in Consul, and its records in Nova. This cloud has no section `rabbitmq`, and `deleted-queues.test.ts` has
+ * it in Consul, and its records in Nova. This cloud has `rabbitmq: none`, and `deleted-queues.test.ts` has
  * one that does.
  */
 

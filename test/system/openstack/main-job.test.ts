@@ -64,6 +64,7 @@ const installWithDefaultFencing = (vm_disks?: 'shared') =>
 		...settings,
 		hosts: { exclude: rowHosts },
 		fencing: { file },
+		rabbitmq: undefined,
 		vm_disks,
 	});
 

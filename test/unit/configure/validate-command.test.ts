@@ -45,7 +45,7 @@ function validateWithFencing(
 ): Promise<string> {
 	writeFileSync(inDirectory('agents.yaml'), agents);
 	chmodSync(inDirectory('agents.yaml'), 0o600);
-	return validateText(`${undecided}vm_disks: shared\nfencing: { ${fencing} }\n`);
+	return validateText(`${undecided}vm_disks: shared\nrabbitmq: none\nfencing: { ${fencing} }\n`);
 }
 
 /** Validates a configuration whose cloud has these `auth` keys. */
@@ -167,9 +167,10 @@ for (const [mode, isWarned] of [
 }
 
 test('validate warns of each question that a file leaves open, and names its choices', async () => {
-	const [fencing, disks, ...others] = (await validateJson(undecided)).warnings;
+	const [fencing, disks, queues, ...others] = (await validateJson(undecided)).warnings;
 	assert.match(fencing, /List the BMCs.* mode: none/);
 	assert.match(disks, /vm_disks: shared [^,]*, or vm_disks: local/);
+	assert.match(queues, /Give hostmonitor a login.*rabbitmq: none/);
 	assert.deepEqual(others, []);
 });
 

@@ -125,7 +125,7 @@ test('an interface that is given as a pattern is left unchanged', () => {
 	}
 });
 
-test('a first installation that is to act stops until both questions have an answer, and a later one goes on', async () => {
+test('a first installation that is to act stops until all questions have an answer, and a later one goes on', async () => {
 	const [file, newKeys] = [join(dir, 'acting.yaml'), join(dir, 'new keys')];
 	const install = (lines: string) => {
 		const networks = `networks: { storage: { http_addr: "unix://${dir}/storage.sock" } }`;
@@ -147,7 +147,10 @@ test('a first installation that is to act stops until both questions have an ans
 	await assert.rejects(install('fencing: { mode: none }'), /vm_disks is not set/);
 	const forExistingAgent = ['--network', 'storage', '--out', join(dir, 'new agent')];
 	await assert.rejects(hostmonitor(['render', '--config', file, ...forExistingAgent]), /vm_disks/);
+	const twoAnswers = 'vm_disks: ask\nfencing: { mode: verify }';
+	for (const blank of ['', 'rabbitmq:', 'rabbitmq: {}'])
+		await assert.rejects(install(`${twoAnswers}\n${blank}`), /or is empty.*rabbitmq: none/);
 	assert.ok(!existsSync(newKeys));
-	assert.match(await install('vm_disks: ask\nfencing: { mode: verify }'), /^#!/);
+	assert.match(await install(`${twoAnswers}\nrabbitmq: none`), /^#!/);
 	assert.match(await install(''), /^#!/);
 });

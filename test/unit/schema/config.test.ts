@@ -155,6 +155,7 @@ test('enabled fencing gets its defaults or the given values, and its file is rel
 
 const swapped = minimalConfig.replace(/( {2}tenant.*\n)( {2}storage.*\n)/, '$2$1');
 const digests: readonly { name: string; text: string; same: boolean }[] = [
+	{ name: 'RabbitMQ is waived', text: `${minimalConfig}rabbitmq: none\n`, same: true },
 	{ name: 'the mode changes', text: `mode: observe\n${minimalConfig}`, same: true },
 	{
 		name: 'a default is written out',

@@ -98,6 +98,9 @@ function findFatalPairs(hosts: readonly string[], context: ForecastContext) {
 	return { pairs, isComplete: true };
 }
 
+const countByHost = (vms: Cloud['vms']) =>
+	Object.fromEntries([...vmsByHost(vms)].map(([host, { length }]) => [host, length]));
+
 const worstFirst = (a: Shortage, b: Shortage) =>
 	b.without_room - a.without_room || b.at_most - a.at_most;
 
@@ -132,12 +135,8 @@ export function forecastCloud(cloud: Cloud, failedHosts: readonly string[] = [])
 		vms_never_moved: vms.length - moved.length,
 		...(stayReasons.size > 0 && { never_moved_because: [...stayReasons].sort() }),
 		vms_with_own_disk: moved.filter(({ hasOwnDisk }) => hasOwnDisk).length,
-		own_disks_by_host: Object.fromEntries(
-			[...vmsByHost(cloud.vms.filter(({ hasOwnDisk }) => hasOwnDisk))].map(([host, { length }]) => [
-				host,
-				length,
-			]),
-		),
+		own_disks_by_host: countByHost(cloud.vms.filter(({ hasOwnDisk }) => hasOwnDisk)),
+		inactive_vms_by_host: countByHost(cloud.vms.filter(({ status }) => status !== 'ACTIVE')),
 		not_counted: uncountedOn(hosts, cloud),
 		...((failedHosts.length > 0 || cloud.hosts.some(({ isUp }) => !isUp)) && {
 			down_hosts_fit: downHostsThatFit(failedHosts, context),

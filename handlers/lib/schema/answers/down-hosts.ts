@@ -9,6 +9,7 @@ export const parseDownHostsForecast = parserOf(
 		read_at: shape.epochMs,
 		outlook: shape.object({
 			down_hosts_fit: shape.optional(shape.recordOf(shape.boolean)),
+			inactive_vms_by_host: shape.optional(shape.recordOf(shape.count)),
 			own_disks_by_host: shape.optional(shape.recordOf(shape.count)),
 		}),
 	}),

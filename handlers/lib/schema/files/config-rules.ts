@@ -110,8 +110,15 @@ function* masakariProblems(source: OperatorFile): Generator<Problem> {
 	}
 }
 
+const expectedRabbitmqText =
+	"{ url: URL } with the address of RabbitMQ's management API, or exactly the word none to accept that a dead host keeps its queue";
+
 function* rabbitmqProblems(source: OperatorFile): Generator<Problem> {
+	const section = valueAt(source.value, '/rabbitmq') ?? {};
 	const url = valueAt(source.value, '/rabbitmq/url');
+	// `false` and `off` may be meant as the waiver, but so dangerous a choice has only one spelling.
+	if (section !== 'none' && (typeof section !== 'object' || Array.isArray(section)))
+		yield { path: '/rabbitmq', message: `expected ${expectedRabbitmqText}` };
 	if (url === undefined && source.keysAt('/rabbitmq').length > 0)
 		yield {
 			path: '/rabbitmq',
@@ -124,7 +131,7 @@ function* rabbitmqProblems(source: OperatorFile): Generator<Problem> {
 		yield { path: '/rabbitmq/url', message };
 	} else if (texts.some((text) => !parseEndpoint(text))) {
 		const expected =
-			'an http:// or https:// address such as http://10.0.0.10:15672, without user or query';
+			'an http:// or https:// address such as http://10.0.0.10:15672, without user or query. To do without one, write rabbitmq: none';
 		yield { path: '/rabbitmq/url', message: `expected ${expected}` };
 	}
 }

@@ -197,7 +197,11 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
 	[/run this where `rabbitmqctl` works: `.*?`/, deleteQueues],
-	[/boots, delete its queue in RabbitMQ/, deleteQueues],
+	[/boots, delete its queue in RabbitMQ|and delete its queue/, deleteQueues],
+	[/keeps its queue in RabbitMQ, .*?; done; done`/, deleteQueues],
+	// This operator prefers to delete each queue by hand.
+	[/add the section rabbitmq/, () => {}],
+	[/wait\. If that stalls, let only one masakari-engine retry/, waitFor(300, declareOneEngine)],
 	[/if the VM works, run: openstack server set --state active/, resetWorkingVms],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
@@ -233,6 +237,11 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 function deleteQueues({ world: { nova }, text }: Task) {
 	for (const [host] of text.matchAll(/\bn\d\d\b/g))
 		if (!nova.sendsHeartbeats(host)) nova.broker.deleteQueue(host);
+}
+
+/** The simulated Masakari has only one engine anyway. */
+function declareOneEngine({ world: { cloud } }: Task) {
+	for (const one of cloud.controllers) one.settings = { ...one.settings, retryingEngines: 1 };
 }
 
 function resetWorkingVms({ world: { nova }, text }: Task) {

@@ -3,6 +3,7 @@
  * nothing is in the way.
  */
 
+import { isUnfinished } from '#cli/simulator/virtual-masakari.ts';
 import type { World } from '../world/world.ts';
 import { hasFailedAroundAnother, hasFailedTogether, isHourlyLimitReached } from './neighbours.ts';
 import {
@@ -31,6 +32,9 @@ export function watchOutages(world: World, verdicts: Verdicts): void {
 	}
 	for (const host of world.hosts) watchTenantNetwork(world, verdicts, host);
 }
+
+/** Whether the configuration has neither `rabbitmq` nor `masakari.retrying_engines`. */
+const hasOpenQuestions = (world: World) => !!world.setup.defaults && !world.has('deletes-queues');
 
 function canBeProven(world: World, { host, since }: Outage): boolean {
 	const { history, setup, cloud } = world;
@@ -144,6 +148,12 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		'local-disks': () =>
 			nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk) ||
 			(world.has('local-disks') && history('nova-slow').isTrue),
+		'no-login-in-rabbitmq': () =>
+			hasOpenQuestions(world) &&
+			(nova.vmsOn(host).some(({ state, task }) => state !== 'active' || task !== null) ||
+				history('nova-slow').isTrue),
+		'engines-are-not-counted': () =>
+			hasOpenQuestions(world) && cloud.masakari.stoppedNotifications.some(isUnfinished),
 		'failed-together': () => hasFailedTogether(world, host),
 		'fails-again-after-another-host': () => hasFailedAroundAnother(world, host),
 		'hourly-limit': () => isHourlyLimitReached(world, host),

@@ -139,7 +139,7 @@ export const singleFaultsWith = (storage: NonNullable<Setup['storage']>): Story[
 const cloudsWithDefaults = [
 	{ defaults: 'without-bmcs', features: [] },
 	{ defaults: 'with-bmcs', features: [] },
-	{ defaults: 'with-bmcs', features: ['local-disks'] },
+	{ defaults: 'with-bmcs', features: ['local-disks', 'deletes-queues'] },
 ] as const;
 
 /** Returns the single faults in those clouds. A verb that needs a further setting is left out. */

@@ -108,6 +108,9 @@ export function failedHostLevel(
 		if (wasForcedOut || hasDownVms) return levels.critical;
 		return hasOverdueVms || ageSeconds >= leftEmptySeconds ? levels.warning : 0;
 	}
+	// Another host's notification may never end, and only this host's finding has the step that ends the wait.
+	if (holds.length > 0 && holds.every(({ kind }) => kind === 'waits-for-turn'))
+		return isOverdue(facts, world) ? levels.critical : levels.warning;
 	// If the wait takes too long, the deadline for the host's VMs raises the alarm.
 	if (needsOnlyPatience(holds, vector)) return levels.warning;
 	// A host that no gate holds is only waiting for its grace period.

@@ -1,0 +1,85 @@
+/** The warnings of `hostmonitor recover`: what the holds that it opens would have prevented. */
+
+import { deleteQueuesText } from '#checks/messages/queues.ts';
+import { isFailedDestination, nameInNova } from '#core/decide/gates/destinations.ts';
+import { disksHold, vmsWithLocalDisk } from '#core/decide/gates/disks.ts';
+import { gates } from '#core/decide/gates/gates.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import { causeText } from '#core/messages/hold-causes.ts';
+import { fixes, networksText, vmNameText } from '#core/messages/text.ts';
+import { holdsForQueues, type Settings } from '#core/model/settings.ts';
+import { timersMs } from '#core/model/timers.ts';
+import type { HostFacts, PlanContext, World } from '#core/model/world.ts';
+
+/**
+ * Warns if the host is still up on a network and fencing is `none`. Nothing would then stop its VMs
+ * before they are started elsewhere.
+ */
+export function duplicateVmWarning(
+	{ name, vector }: HostFacts,
+	{ fencing }: Settings,
+): string | null {
+	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
+	if (fencing.mode !== 'none' || up.length === 0) return null;
+	return `${name} is still up on ${networksText(up)}, and fencing is disabled. If its VMs are running, they would run twice. Power it off first.`;
+}
+
+/** Warns if Nova has received a heartbeat since Consul lost the host. `recover` overrides that hold. */
+export function heartbeatWarning(facts: HostFacts, context: PlanContext): string | null {
+	if (gates.heartbeat.check(facts, context) === null) return null;
+	const effect = {
+		none: 'If its VMs are running, they would run twice. Power it off first.',
+		verify: 'It is evacuated only once its BMC reports power off.',
+		'power-off': 'It would be powered off, which stops any VM that still runs there.',
+	}[context.settings.fencing.mode];
+	return `${facts.name} seems to be running: Nova has received its heartbeats since Consul lost it. ${effect}`;
+}
+
+/**
+ * With `vm_disks: ask`, warns of the local disks that a recovery would lose. The operator may have
+ * run `recover` because of another gate, and be unaware of them.
+ */
+export function diskLossWarning({ host, name }: HostFacts, world: World): string | null {
+	if (!world.settings.holdsForDisks) return null;
+	const notQueried = { kind: 'disks-unknown', error: null } as const;
+	const cause = world.vms?.has(host) ? disksHold(host, world) : notQueried;
+	// The operator accepts the loss here, so no VM is left out.
+	const vms = vmsWithLocalDisk(host, world)
+		.map((vm) => vmNameText(vm))
+		.join(', ');
+	return cause && `${name}: ${causeText(cause)}${vms && `: ${vms}`}.`;
+}
+
+/** The operator may have run `recover` because of another gate. No data is lost, so this needs no `--yes`. */
+export function servedVolumesWarning(facts: HostFacts, context: PlanContext): string | null {
+	const cause = gates.disks.check(facts, context);
+	return cause?.kind === 'serves-volumes' ? `${facts.name}: ${causeText(cause)}.` : null;
+}
+
+/** `recover` opens the hold for a queue that hostmonitor cannot delete, and nothing shows whether the operator has done that. */
+export function keptQueueWarning(facts: HostFacts, context: PlanContext): string | null {
+	if (!holdsForQueues(context.settings) || gates.nova.check(facts, context) === null) return null;
+	const step = deleteQueuesText([nameInNova(facts, context)]);
+	return `${facts.name} keeps its queue in RabbitMQ, so at its boot it could start a VM that runs elsewhere. Unless you have done so, delete that queue while the host is off: ${step}.`;
+}
+
+/** The request of a host can expire while that host waits for its turn. */
+export const turnsWarning =
+	'Masakari is notified of one host at a time, because masakari.retrying_engines is not 1. A host that is still waiting after 15 min may need another recover.';
+
+/**
+ * Warns of other failed hosts to which Nova would send the VMs. Those that are recovered by the same
+ * command are reported one after the other, so they count too if Masakari hardly waits.
+ */
+export function destinationsWarning(
+	recovered: readonly string[],
+	{ hosts, world }: Plan,
+): string | null {
+	const { masakariWaitMs = Infinity } = world.settings;
+	const mayOverlap = recovered.length > 1 && masakariWaitMs < timersMs.powerOffDetection;
+	const names = [...hosts.values()]
+		.filter(({ host }) => mayOverlap || !recovered.includes(host))
+		.flatMap((facts) => (isFailedDestination(facts, world) ? [nameInNova(facts, world)] : []));
+	if (names.length === 0) return null;
+	return `Nova may send the VMs to failed hosts, where they cannot start: ${names.join(', ')}. Disable those until they are repaired: ${fixes.disableInNova({ names })}`;
+}
