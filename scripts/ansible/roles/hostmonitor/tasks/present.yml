@@ -57,7 +57,7 @@
   block:
     - name: Prepare the configuration for an earlier package
       ansible.builtin.import_tasks: rabbitmq-rollback.yml
-      when: _hostmonitor_role == 'controller' and _hostmonitor_predates_rabbitmq | bool
+      when: _hostmonitor_role == 'controller' and _hostmonitor_release | length > 0 and _hostmonitor_release is version('0.12.0', '<')
     - name: Install hostmonitor and its files
       ansible.builtin.import_tasks: packages.yml
     - name: Set up or remove the sender for kdump
