@@ -193,8 +193,7 @@ export class MasakariEngine {
 	*#moveVms(host: string, target?: string): Work<boolean> {
 		const { nova, masakari } = this.#cloud;
 		this.wasRunningAtEvacuation.set(host, nova.sendsHeartbeats(host));
-		const waiting = nova
-			.vmsOn(host)
+		const waiting = (nova.omitsVms ? [] : nova.vmsOn(host))
 			.filter((vm) => this.evacuatesAll || vm.isHaEnabled)
 			.reverse();
 		// A reserved host is used up even if it takes no VM.

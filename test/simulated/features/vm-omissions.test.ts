@@ -73,6 +73,16 @@ test('a disabled host does not count as drained because Nova lists none of its V
 	await until(() => own.every(({ host, status }) => host !== 'n01' && status === 'ACTIVE'));
 });
 
+test('with shared disks, a host is neither powered off nor reported until Nova lists its VMs (I17)', async () => {
+	const { cloud, own, until, wait } = await startCloud();
+	cloud.nova.omitsVms = true;
+	cloud.machine('n01').fail('hung', 20);
+	await wait(400);
+	assert.deepEqual([cloud.masakari.rows, [...cloud.power.poweredOff]], [[], []]);
+	cloud.nova.omitsVms = false;
+	await until(() => own.every(({ host, status }) => host !== 'n01' && status === 'ACTIVE'));
+});
+
 for (const [what, isDeleted] of [
 	[
 		'its VM with the local disk is deleted',

@@ -7,7 +7,7 @@
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import { isEvacuationOver, isFencedInStorm } from '../../model/incident.ts';
-import { downVmsOn } from '../../model/stored-vm-lists.ts';
+import { downVmsOn, vmListOf } from '../../model/stored-vm-lists.ts';
 import type { HostFacts, PlanContext, SharedWorld, World } from '../../model/world.ts';
 import { isVerifyingForceDown } from '../fencing/compute-service.ts';
 import {
@@ -106,8 +106,8 @@ export const awaitsMissedHeartbeats = (facts: HostFacts, world: SharedWorld): bo
 
 /**
  * The gate `nova`. Masakari gives up after one retry, so a notification is wasted while Nova can
- * move no VM. The gate is closed if Nova no longer lists the host, has no other host up, or is
- * away.
+ * move no VM. The gate is closed if Nova no longer lists the host, fails to list its VMs, has no
+ * other host up, or is away.
  *
  * Nova does not count as away if it is only slow, refuses our credentials, or has never answered.
  * But once this controller has found Nova away, a timeout does not change that. Nova must answer
@@ -126,6 +126,9 @@ export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null 
 		mayHaveBeenListed(host, world, shared.listedHashes())
 	)
 		return { kind: 'nova-omits-host' };
+	// Masakari would find no VM either, and end the recovery. Nor is it known whether the host was drained.
+	const { listing_error, is_unlistable } = vmListOf(host, stored) ?? {};
+	if (listing_error && !is_unlistable) return { kind: 'nova-away', error: listing_error };
 	if (services.ok)
 		return hasNoOtherHostUp(host, services.byHost, shared.nova())
 			? { kind: 'nova-has-no-host' }

@@ -220,6 +220,7 @@ export function withReading(
 	const {
 		is_partial,
 		is_unlistable,
+		listing_error,
 		is_drained,
 		stopped_after,
 		timed_out_at,

@@ -13,6 +13,7 @@ import { mayHaveBeenListed } from '../../decide/host/listed-by-nova.ts';
 import { rekeyMasakariHosts } from '../../decide/network/masakari-names.ts';
 import { putAnnotation } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
+import { shorten } from '../../messages/text.ts';
 import { type Incident, isEvacuationOver, nonPowerProofOf } from '../../model/incident.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import { recoveryOf } from '../../model/stored-vm-lists.ts';
@@ -114,10 +115,12 @@ export async function readVmList(
 		reading.reason === 'refused' ||
 		(reading.reason === 'unlisted' && !mayHaveBeenListed(host, world)) ||
 		!storedHeartbeats(world.stored);
-	return {
-		list: awaitsListing(last) && isFinal ? { ...last, is_unlistable: true } : last,
-		reading,
-	};
+	if (!awaitsListing(last)) return { list: last, reading };
+	if (isFinal) return { list: { ...last, is_unlistable: true }, reading };
+	// The first error stays, because each new text would be a write to KV.
+	const hasFailedQuery = reading.reason === 'away' && reading.service !== undefined;
+	const list = hasFailedQuery ? { listing_error: shorten(reading.error, 200), ...last } : last;
+	return { list, reading };
 }
 
 /**
