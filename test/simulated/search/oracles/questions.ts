@@ -44,12 +44,18 @@ export function failureTimesOf(world: World, host: string): number[] {
 
 /**
  * Whether the host's fence agent reaches another host, another host's agent reaches this one, or its BMC is
- * stuck at "off". The finding outlasts such a fault until the next run of each fencing check.
+ * stuck at "off". The finding outlasts such a fault until each fencing check has seen the BMC work.
  */
-export const hasWrongBmc = ({ cloud, history }: World, host: string): boolean =>
-	[...cloud.power.wrongBmcs].some((pair) => pair.includes(host)) ||
-	history('bmc-stuck', host).was(noticeSeconds) ||
-	history('bmc-swapped', host).was(noticeSeconds);
+export function hasWrongBmc({ cloud, history, now }: World, host: string): boolean {
+	if ([...cloud.power.wrongBmcs].some((pair) => pair.includes(host))) return true;
+	const ends = (['bmc-stuck', 'bmc-swapped'] as const).map(
+		(name) => history(name, host).periods.at(-1)?.to ?? -Infinity,
+	);
+	const endedAt = Math.max(...ends);
+	return (
+		endedAt > -Infinity && history('reachable', host).longestBetween(endedAt, now) < noticeSeconds
+	);
+}
 
 /** A run of the fencing check begins within five minutes, and takes up to 45 s to store its result. */
 const noticeSeconds = 345;

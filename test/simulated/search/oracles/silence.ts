@@ -3,7 +3,6 @@
 import type { SentEvent, World } from '../world/world.ts';
 import {
 	hasLostItsHistory,
-	hasWrongBmc,
 	isOnHold,
 	isQuorumLossExcused,
 	isReplayAcknowledged,
@@ -115,7 +114,6 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 			world.events.some(({ at, text }) => at >= since && text.includes(outage.vm.id)),
 		'pause-or-maintenance': () =>
 			(history('maintenance', host).isTrue || isShutDownInPause) && !isOurs,
-		'wrong-bmc': () => history('maintenance', host).isTrue && hasWrongBmc(world, host),
 		acknowledged: () =>
 			history('acknowledged', host).was(age) || isReplayAcknowledged(world, outage.vm),
 		'history-lost-with-kv': () => hasLostItsHistory(world, host, since),

@@ -54,7 +54,8 @@ function isCheckOfVmsLate({ history, nova, now }: World, host: string): boolean 
 function isGossipIrrefutable({ history }: World, host: string, at: number): boolean {
 	const secondsOf = (name: MachineCondition) => history(name, host).longestBetween(at, at + 15);
 	const hasOnlyPower = secondsOf('running') === 0 && secondsOf('off') === 0;
-	const isUnreadable = secondsOf('bmc-too-slow') > 0 || secondsOf('bmc-silent') > 0;
+	const faults = ['bmc-too-slow', 'bmc-silent', 'bmc-stuck', 'bmc-swapped'] as const;
+	const isUnreadable = faults.some((name) => secondsOf(name) > 0);
 	const isNotAsked = history('announces-dump', host).was();
 	return hasOnlyPower || (history('boot', host).beganAt < at && (isUnreadable || isNotAsked));
 }

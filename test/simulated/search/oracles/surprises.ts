@@ -8,7 +8,6 @@
 import { findingsOf } from '#cli/simulator/idle-cycles.ts';
 import type { Action } from '#cli/simulator/journal.ts';
 import type { SentEvent, World } from '../world/world.ts';
-import { hasWrongBmc } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
 
 const [noticeSeconds, holdSeconds] = [120, 300];
@@ -60,7 +59,6 @@ export function judgeNotice(
 	verdicts.judge('needless/unannounced', `${action} of ${host} follows: ${alerts.at(-1)?.text}`, {
 		'operator-ran-recover': () => history('recover', host).was(900),
 		'history-lost-with-kv': () => history('kv-lost').was(age),
-		'wrong-bmc': () => hasWrongBmc(world, host),
 	});
 }
 
