@@ -11,6 +11,7 @@ export function evacuateWithOpenstack({ nova, history }: World, host: string): v
 		if (vm.task || vm.isLocked || evacuate(nova, vm, 'admin') !== 200) continue;
 		history('evacuated-by-hand', host).mark();
 		history('evacuated-by-others', host).mark();
+		history('evacuated-by-others', vm.id).mark();
 	}
 }
 
