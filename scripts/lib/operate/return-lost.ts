@@ -4,9 +4,10 @@ import { sentences } from '#checks/messages/parts.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import { fixes } from '#core/messages/text.ts';
+import { isLostNotification } from '#core/model/lost-recovery.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
-import { expiryAdvice, isLostNotification } from '#core/vms/restart/masakari-work.ts';
+import { expiryAdvice } from '#core/vms/restart/masakari-work.ts';
 
 /** Masakari keeps it `running`, so waiting is useless. */
 export const lostNotificationText = (uuid: string, hostName: string): string =>

@@ -5,6 +5,7 @@
  */
 
 import { withLongNovaTimeout } from '#core/context.ts';
+import { isJustPoweredOff } from '#core/decide/fencing/pending-power-off.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
@@ -13,11 +14,11 @@ import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import { readStored } from '#core/kv/store.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuating } from '#core/model/incident.ts';
+import { isLostNotification } from '#core/model/lost-recovery.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
 import { readAllVms } from '#core/observe/nova.ts';
 import { bmcFault } from '#core/vms/decide/bmc-faults.ts';
-import { isLostNotification } from '#core/vms/restart/masakari-work.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 import { lostEvacuationRefusal } from './return-lost.ts';
 import { deleteQueueBeforeBoot, type KeptQueue } from './return-queue.ts';
@@ -169,10 +170,14 @@ export async function takePowerStep(
 	if (power.kind === 'on' && mayBoot)
 		return { kind: power.source === 'fallback' ? 'outlet-is-on' : 'is-on' };
 	// Just after a power-off, Consul still has the host up. If this lasts, the BMC is another host's.
-	if (power.kind === 'off' && !isUpNowhere(vector))
+	if (power.kind === 'off' && !isUpNowhere(vector)) {
+		const block = world.stored.annotations.blocked[host]?.value;
 		return wait(
-			'its BMC reports off while the host is up, so that BMC may belong to another machine.',
+			block && isJustPoweredOff(block, world.now)
+				? 'it has just been powered off, and Consul still has it up.'
+				: 'its BMC reports off while the host is up, so that BMC may belong to another machine.',
 		);
+	}
 	if (power.kind === 'on' && !needsPowerCycle)
 		return wait('it has power, but is not back. Check its console and its links.');
 	const notYet = (why: string) => wait(`it is not started yet, because ${why}`);

@@ -52,11 +52,11 @@ const rows: readonly (readonly [
 		/^info host-back .* hostmonitor return n01$/m,
 	],
 	[
-		'a blocked host that is back with old copies pages',
+		'a blocked host that is back with old copies is powered off, and pages nobody',
 		{ features: ['block', 'no-wait'] },
 		{ do: 'switch-down-with-bmcs', on, until: ['a', 500] },
-		['host-blocked'],
-		/reboot n01/,
+		[],
+		/^warning .* powered/m,
 	],
 	[
 		'a lost storage link pages once, with both remedies',

@@ -93,6 +93,12 @@ async function afterRecovery(change?: (cloud: Cloud) => unknown, story: Story = 
 	return cloud;
 }
 
+/** The monitor powers off no blocked host that runs an OSD, so its power cycle is left to `return`. */
+function blockWithOsds(cloud: Cloud): void {
+	silenceBmcs(cloud);
+	for (const host of rack) cloud.ceph.hostsWithDaemons.add(host);
+}
+
 const inService = ({ nova }: Cloud) => rack.filter((host) => nova.isSchedulable(host));
 const statesOf = (cloud: Cloud) => rack.map((host) => cloud.machine(host).state);
 
@@ -124,7 +130,7 @@ test('return --power-on starts hosts that stay off when their outlets are on, an
 
 for (const [change, plan] of [
 	[undefined, 'would be switched on'],
-	[silenceBmcs, 'would be power-cycled'],
+	[blockWithOsds, 'would be power-cycled'],
 ] as const) {
 	test(`return --dry-run says that a rack ${plan}, and changes nothing even with --yes`, async () => {
 		const cloud = await afterRecovery(change);
@@ -151,8 +157,16 @@ test('return --power-on goes on where an interrupted run has stopped', async () 
 	assert.deepEqual(inService(cloud), rack);
 });
 
-test('return --power-on power-cycles blocked hosts only with consent', async () => {
+test('return --power-on starts the blocked hosts that the monitor has just powered off', async () => {
 	const cloud = await afterRecovery(silenceBmcs);
+	await cloud.time.runUntil(cloud.time.seconds + 40);
+	const { isComplete, text } = await run(cloud, returnHost, 'n0[1:3] --power-on');
+	assert.deepEqual([isComplete, inService(cloud), cloud.ceph.blocked.size], [true, rack, 0], text);
+	assert.doesNotMatch(text, /another machine/);
+});
+
+test('return --power-on power-cycles blocked hosts only with consent', async () => {
+	const cloud = await afterRecovery(blockWithOsds);
 	await cloud.time.runUntil(cloud.time.seconds + 40);
 	const refused = await run(cloud, returnHost, 'n0[1:3] --power-on');
 	assert.match(refused.text, /n01 is not returned to service: .* add --yes/);
@@ -162,7 +176,7 @@ test('return --power-on power-cycles blocked hosts only with consent', async () 
 });
 
 test('return --power-on power-cycles no host after a pause that was set while it read the BMC', async () => {
-	const cloud = await afterRecovery(silenceBmcs);
+	const cloud = await afterRecovery(blockWithOsds);
 	await cloud.time.runUntil(cloud.time.seconds + 40);
 	cloud.power.bmcReading = () => {
 		cloud.put('paused', { version: 1, pauses: { ann: cloud.newOverride() } });
@@ -174,7 +188,7 @@ test('return --power-on power-cycles no host after a pause that was set while it
 });
 
 test('return --power-on power-cycles a host once, although its power-on has reported an error', async () => {
-	const cloud = await afterRecovery(silenceBmcs);
+	const cloud = await afterRecovery(blockWithOsds);
 	await cloud.time.runUntil(cloud.time.seconds + 40);
 	const openBmc = cloud.power.openBmc.bind(cloud.power);
 	let powerOffs = 0;
@@ -195,7 +209,7 @@ test('return --power-on power-cycles a host once, although its power-on has repo
 
 test('return --power-on power-cycles two Consul servers in turn, if the quorum needs one of them', async () => {
 	const controllers = ['c1', 'c2', 'n01', 'n02', 'n09'];
-	const cloud = await afterRecovery(silenceBmcs, {
+	const cloud = await afterRecovery(blockWithOsds, {
 		controllers,
 		otherSettings: { hosts: { servers: true } },
 	});

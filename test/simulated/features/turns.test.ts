@@ -76,29 +76,41 @@ test('recover does not let hosts overtake each other', async () => {
 	assert.deepEqual(overlaps, []);
 });
 
-/** A restart of the engine leaves the notification of n01 `running` for a day. Then n02 fails. */
-async function afterLostNotification() {
+test('a notification that a restart of the engine has left running holds no host for a day', async () => {
+	const { cloud, masakari, losePower, until, wait } = await startWith();
+	losePower('n01');
+	await until(() => masakari.rows[0]?.status === 'running');
+	cloud.engine.restart();
+	losePower('n02');
+	await wait(300);
+	assert.equal(masakari.rows.length, 1, 'so far, the engine may only be slow');
+	await until(() => cloud.nova.vmsOn('n02').length === 0);
+	assert.equal(masakari.rows[0]?.status, 'running');
+});
+
+/** No engine takes up the notification of n01. Then n02 fails. */
+async function afterUntouchedNotification() {
 	const story = await startWith();
+	story.cloud.engine.isAway = true;
 	story.losePower('n01');
-	await story.until(() => story.masakari.rows[0]?.status === 'running');
-	story.cloud.engine.restart();
+	await story.until(() => story.masakari.rows.length > 0);
 	await story.wait(400);
 	story.losePower('n02');
 	return story;
 }
 
 test('a notification that never ends causes a page for the waiting host, whose step ends the hold', async () => {
-	const { cloud, masakari, wait, until, pages } = await afterLostNotification();
+	const { cloud, masakari, wait, until, pages } = await afterUntouchedNotification();
 	await wait(900);
 	const [page, ...further] = pages().filter(({ host }) => host === 'n02');
 	assert.deepEqual([masakari.rows.length, further], [1, []]);
 	assert.match(page?.text ?? '', /has finished with n01.*set masakari\.retrying_engines to 1/);
 	for (const one of cloud.controllers) one.settings = { ...one.settings, retryingEngines: 1 };
-	await until(() => cloud.nova.vmsOn('n02').length === 0);
+	await until(() => masakari.rows.length === 2);
 });
 
 test('an empty list of notifications ends no wait', async () => {
-	const { masakari, wait } = await afterLostNotification();
+	const { masakari, wait } = await afterUntouchedNotification();
 	const facts = masakari.facts.bind(masakari);
 	masakari.facts = (now) => ({ ...facts(now), rows: [] });
 	masakari.status = () => null;

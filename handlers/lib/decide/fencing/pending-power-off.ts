@@ -43,7 +43,7 @@ export function isPowerOffPending(host: string, incident: Incident, world: World
 }
 
 /** Whether the networks may still show the host up, although it has been sent its power-off. */
-const isJustPoweredOff = ({ power_off }: Block, now: EpochMs): boolean =>
+export const isJustPoweredOff = ({ power_off }: Block, now: EpochMs): boolean =>
 	Math.abs(now - (power_off?.sent_at ?? -Infinity)) < timersMs.powerOffDetection;
 
 /**

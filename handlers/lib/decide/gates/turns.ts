@@ -10,6 +10,7 @@
 
 import type { Cause } from '../../model/hold.ts';
 import { finalStatuses, type Incident } from '../../model/incident.ts';
+import { isLostNotification } from '../../model/lost-recovery.ts';
 import { reportsInTurn } from '../../model/settings.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
 import { needsForceDown } from '../fencing/compute-service.ts';
@@ -28,23 +29,29 @@ function mayBeUnfinished(incident: Incident): boolean {
  * Returns Masakari's names of the hosts whose notifications may be unfinished. Our records count until
  * Masakari has shown their end, so an empty list releases no host. The list adds the notifications that
  * KV lacks: those of a forgotten host, from before a loss of KV, or of another monitor.
+ *
+ * A notification that a restart of the engine has left `running` does not count. No engine lists it for a
+ * retry, and it would hold every other host until it expires, a day later.
  */
 export function hostsWithUnfinishedNotification(
-	{ stored, masakari }: Pick<World, 'stored' | 'masakari'>,
+	world: Pick<World, 'stored' | 'masakari' | 'settings' | 'now'>,
 	ofReturnedHosts: readonly Incident[],
 ): string[] {
+	const { stored, masakari } = world;
+	const isLost = (uuid?: string) => uuid !== undefined && isLostNotification(uuid, world);
 	const records = [
 		...Object.values(stored.incidents).map(({ value }) => value),
 		...ofReturnedHosts,
 	];
 	const sources = new Set(
-		(masakari?.ok ? masakari.rows : []).flatMap(({ event, status, source_host_uuid }) =>
-			event === 'STOPPED' && !finalStatuses.includes(status) ? source_host_uuid : [],
-		),
+		(masakari?.ok ? masakari.rows : [])
+			.filter(({ event, status }) => event === 'STOPPED' && !finalStatuses.includes(status))
+			.filter(({ uuid, status }) => status !== 'running' || !isLost(uuid))
+			.map(({ source_host_uuid }) => source_host_uuid),
 	);
 	const listed = masakari?.ok && sources.size > 0 ? [...masakari.hosts.values()] : [];
 	const unfinished = [
-		...records.filter(mayBeUnfinished),
+		...records.filter((record) => mayBeUnfinished(record) && !isLost(record.uuid)),
 		...listed.filter(({ uuid }) => sources.has(uuid)),
 	];
 	return [...new Set(unfinished.map(({ name }) => name))].sort();

@@ -1,58 +1,16 @@
 /**
- * Decides whether Masakari is still working on a recovery, or has lost it. An engine that is
- * restarted drops its work, but leaves the notification `running` and some VMs locked. Masakari's
- * API does not show that. So a recovery counts as lost once Nova has shown no new move of a VM for
- * too long.
+ * Finds Masakari's progress in a reading of Nova, from which `model/lost-recovery.ts` tells whether it is
+ * still working, and the locks that a lost recovery has left.
  */
 
 import type { EpochMs } from '../../base/time.ts';
-import type { Incident } from '../../model/incident.ts';
 import type { Evacuation } from '../../model/openstack.ts';
-import type { Settings } from '../../model/settings.ts';
-import { timersMs } from '../../model/timers.ts';
 import type { VmList } from '../../model/vm-list.ts';
 import { hasMasakariEvacuated, isLockOfMasakari } from './action-log.ts';
 import { allVmsIn, type Circumstances, namedVmOf, type VmReading } from './reading.ts';
 
-/** How long a recovery may move no VM if nothing more is known. */
-export const maxNoProgressMs = 900_000;
-/**
- * After `wait_period_after_service_update`, Masakari needs at most this long to begin the first
- * move. Nova may spend a minute of that in a call to the dead host.
- */
-export const maxFirstMoveMs = 150_000;
-/** Masakari gives a move `wait_period_after_evacuation`, for which the manual advises 360 s. */
-export const maxMoveMs = 390_000;
-
 /** Once all VMs run, a Masakari that works ends the recovery within this time. */
 const maxWrapUpMs = 240_000;
-
-/** Returns Masakari's `wait_period_after_service_update`, or its default if we were not told. */
-export const masakariWaitMsOf = ({ masakariWaitMs = 180_000 }: Settings): number => masakariWaitMs;
-
-/** Returns how long after its status `running` Masakari must have begun to move VMs. */
-const maxTimeToBeginMs = ({ masakariWaitMs = Infinity }: Settings): number =>
-	Math.min(masakariWaitMs + maxFirstMoveMs, maxNoProgressMs);
-
-/** Returns when a `running` recovery counts as lost, unless Masakari begins another move before. */
-export function lostAtOf(
-	incident: Pick<Incident, 'masakari_status' | 'ended_as' | 'status_at'> | undefined,
-	list: VmList | undefined,
-	settings: Settings,
-): EpochMs {
-	const { masakari_status, ended_as, status_at = Infinity } = incident ?? {};
-	if (masakari_status !== 'running' || !list) return Infinity;
-	const { last = -Infinity } = list.moves ?? {};
-	// Masakari has ended the recovery, and only a rebuild or a start in Nova keeps it `running`.
-	const starts = (list.vms ?? []).map(({ tried_at = 0 }) => tried_at);
-	if (ended_as) return Math.max(last, status_at, ...starts) + timersMs.rebuild;
-	// Masakari's retry begins with its whole wait again. That wait is always allowed for, because the
-	// retry may begin before any cycle has seen the status `error`.
-	const nextMoveBy = last + maxMoveMs + masakariWaitMsOf(settings);
-	// A cycle that sees both the first move and the status `running` dates the move slightly earlier.
-	const hasBegun = last > status_at - timersMs.detectionSkew;
-	return hasBegun ? nextMoveBy : Math.max(nextMoveBy, status_at + maxTimeToBeginMs(settings));
-}
 
 export const uncountedRecords = ({ moves }: VmList, records: readonly Evacuation[]): Evacuation[] =>
 	records.filter(({ id }) => id > (moves?.record ?? 0));

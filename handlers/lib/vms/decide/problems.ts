@@ -17,11 +17,12 @@ import {
 	nonPowerProofOf,
 	wasPowerOffSent,
 } from '../../model/incident.ts';
+import { lostAtOf, maxNoProgressMs } from '../../model/lost-recovery.ts';
 import { baselineOf, vmListOf, vmsRunningBefore } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import { awaitsListing, downVmsOf, hasMovingVm } from '../../model/vm-list.ts';
 import { type World, zeroIfFarAhead } from '../../model/world.ts';
-import { endWithoutStatusAt, lostAtOf, maxNoProgressMs } from './masakari-activity.ts';
+import { endWithoutStatusAt } from './masakari-activity.ts';
 
 /**
  * How long a notification may keep the status `new`, and how long VMs may take to start after

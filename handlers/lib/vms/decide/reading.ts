@@ -32,7 +32,7 @@ export interface Circumstances {
 	 */
 	readonly recovery: 'none' | 'evacuating' | 'over';
 	/**
-	 * When the recovery counts as lost if Masakari moves no further VM: see `masakari-activity.ts`.
+	 * When the recovery counts as lost if Masakari moves no further VM: see `model/lost-recovery.ts`.
 	 */
 	readonly lostAt: EpochMs;
 	/** Set if we have blocked the host in Ceph in this outage: when its incident was opened. */

@@ -16,7 +16,8 @@ import type { VmReading } from './reading.ts';
 export type MasakariProgress = 'not-notified' | 'working' | 'finished' | 'given-up' | 'lost';
 
 /**
- * - `out-of-service`: it is up, but blocked in Ceph or forced down in Nova.
+ * - `out-of-service`: it is up, but blocked in Ceph or forced down in Nova. So is a host whose incident
+ *   is still open after we have forced it up again.
  * - `unready`: it is up, but not on all networks, not in Nova, or its incident is still open.
  */
 export type HostCondition = 'healthy' | 'out-of-service' | 'unready' | 'failed';
@@ -27,7 +28,8 @@ function conditionOf(
 	{ annotations }: Stored,
 ): HostCondition {
 	if (verdict !== 'none') return 'failed';
-	if (annotations.blocked[host] || service?.isForcedDown) return 'out-of-service';
+	const wasForcedDown = service?.isForcedDown || incident?.nova?.up_at !== undefined;
+	if (annotations.blocked[host] || wasForcedDown) return 'out-of-service';
 	const hasLostNetwork = Object.values(vector).includes('down');
 	return service?.isUp && !incident && !hasLostNetwork ? 'healthy' : 'unready';
 }

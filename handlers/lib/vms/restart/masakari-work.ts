@@ -8,16 +8,15 @@
  */
 
 import type { EpochMs } from '../../base/time.ts';
-import { finalStatuses, hostOfRecord, type NotificationStatus } from '../../model/incident.ts';
-import type { NotificationRow } from '../../model/openstack.ts';
-import { vmListOf } from '../../model/stored-vm-lists.ts';
-import type { World } from '../../model/world.ts';
+import { finalStatuses, type NotificationStatus } from '../../model/incident.ts';
 import {
 	lostAtOf,
 	masakariWaitMsOf,
 	maxFirstMoveMs,
 	maxMoveMs,
-} from '../decide/masakari-activity.ts';
+} from '../../model/lost-recovery.ts';
+import type { NotificationRow } from '../../model/openstack.ts';
+import type { World } from '../../model/world.ts';
 import type { MasakariProgress } from '../decide/restart.ts';
 import type { HostVms } from './down-vms.ts';
 
@@ -101,22 +100,6 @@ export function masakariStateOf(
 	if (work) return working(work);
 	if (isLost) return { progress: 'lost' };
 	return { progress: status === 'finished' ? status : 'given-up' };
-}
-
-/** Whether this is a notification of ours that a restart of the engine has left `running`. */
-export function isLostNotification(uuid: string, { stored, settings, now }: World): boolean {
-	const records = [
-		...Object.entries(stored.incidents).map(([host, { value }]) => [host, value] as const),
-		...Object.entries(stored.history).map(
-			([key, { value }]) => [hostOfRecord(key, value), value] as const,
-		),
-	];
-	return records.some(
-		([host, record]) =>
-			record.uuid === uuid &&
-			!record.ended_as &&
-			now >= lostAtOf(record, vmListOf(host, stored), settings),
-	);
 }
 
 /**

@@ -4,13 +4,14 @@ import type { EpochMs } from '../../base/time.ts';
 import { servicesOf } from '../../decide/host/heartbeats.ts';
 import type { Masakari } from '../../io/openstack/masakari-client.ts';
 import type { Nova } from '../../io/openstack/nova-client.ts';
+import { isLostNotification } from '../../model/lost-recovery.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import type { World } from '../../model/world.ts';
 import { isLockOfMasakari } from '../decide/action-log.ts';
 import { allVmsIn } from '../decide/reading.ts';
 import type { HostVms } from './down-vms.ts';
-import { isLostNotification, type MasakariState, masakariStateOf } from './masakari-work.ts';
+import { type MasakariState, masakariStateOf } from './masakari-work.ts';
 
 /** By a clock that is further behind, Masakari's newest moves would look old. */
 const maxNovaLagMs = 120_000;

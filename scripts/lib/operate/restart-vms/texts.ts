@@ -100,7 +100,7 @@ function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 		'stray-bindings': step.strayBindings ? strayBindingsText({ id, host }, step.strayBindings) : '',
 		'out-of-service': isRecoveryOpen
 			? `${host} has booted, but cannot return to service before Masakari's recovery has ended. Power it off, and run this command again.`
-			: `${host} is blocked in Ceph or forced down in Nova. First run \`${fixes.return({ name: host })}\`, and then this command again.`,
+			: `${host} is blocked in Ceph, or was forced down in Nova. First run \`${fixes.return({ name: host })}\`, and then this command again.`,
 		unready: `${host} is not yet up on all networks and in Nova, or its incident is still open. Try again in a few minutes.`,
 		failed: `it is on ${host}, which has failed too. Try again once that host is back or evacuated: ${fixes.explain({ name: host })}`,
 		'not-notified': `Masakari has not been notified of ${name}. To see why, run \`${fixes.explain({ name })}\`. Such a host is evacuated by \`hostmonitor recover\`. If it comes back instead, run this command again.`,

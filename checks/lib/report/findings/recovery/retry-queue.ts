@@ -5,9 +5,9 @@
  */
 
 import type { Incident } from '#core/model/incident.ts';
+import { lostAtOf, masakariWaitMsOf, maxMoveMs } from '#core/model/lost-recovery.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
-import { lostAtOf, masakariWaitMsOf, maxMoveMs } from '#core/vms/decide/masakari-activity.ts';
 import type { RetryQueue } from '../../../model/finding-facts.ts';
 
 /** Masakari's default `host_failure_recovery_threads`. */
