@@ -1,6 +1,6 @@
 /** The triggers of good news: a host has been evacuated, or is up again. */
 
-import { withRefences } from '#core/decide/fencing/early-return.ts';
+import { withLaterPowerOffs } from '#core/decide/fencing/early-return.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { lastClosedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
@@ -61,7 +61,7 @@ function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): Even
 	if ((!vms || (list?.at ?? 0) <= opened_at) && mayHaveDownVms(host, stored)) return [];
 	if (mustAwaitMasakarisStop(host, stage, world)) return [];
 	const found = finding('host-reported', levels.warning, { name, uuid, status: 'finished', vms });
-	const recovery = withRefences(host, incident, stored);
+	const recovery = withLaterPowerOffs(host, incident, stored);
 	const isUnrecorded = !!list && list.at <= opened_at && movedVmsOf(list).length > 0 && !list.moves;
 	const wording = recoveredWording(recovery, {
 		isUnrecorded,

@@ -77,10 +77,21 @@ export function earlyReturnOf(
 	return earlyReturn?.opened_at === opened_at ? earlyReturn : undefined;
 }
 
-/** Returns the incident with the number of power-offs that were sent after its notification. */
-export const withRefences = <T extends Incident>(host: string, incident: T, stored: Stored) => ({
+/** Whether the host was blocked for this incident, and has been sent its pending power-off since. */
+export function isPoweredOffAfterBlock(host: string, incident: Incident, stored: Stored): boolean {
+	const block = stored.annotations.blocked[host]?.value;
+	return block?.opened_at === incident.opened_at && block.power_off?.sent_at !== undefined;
+}
+
+/** Returns the incident with the power-offs that were sent after its notification. */
+export const withLaterPowerOffs = <T extends Incident>(
+	host: string,
+	incident: T,
+	stored: Stored,
+) => ({
 	...incident,
 	refences: earlyReturnOf(host, incident, stored)?.offs ?? 0,
+	isPoweredOffAfterBlock: isPoweredOffAfterBlock(host, incident, stored),
 });
 
 export const newEarlyReturn = ({ opened_at }: Incident, now: EpochMs): EarlyReturn => ({

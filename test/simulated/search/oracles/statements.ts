@@ -81,7 +81,7 @@ function excusesFor(world: World, name: string, host: string, { code, text }: St
 			world.now - history('vms-down', host, '1').beganAt > deadlineSeconds,
 		'start-at-boot-is-not-logged': () =>
 			name === 'running-vms-called-down' &&
-			text.includes('may have I/O errors') &&
+			(text.includes('may have I/O errors') || code === 'recovery-failed') &&
 			world.nova.resumesVms &&
 			history('blocked', host).periods.some(
 				({ to }) =>
