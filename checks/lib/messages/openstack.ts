@@ -259,7 +259,7 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	'vms-unlisted': ({ of }) => ({
 		summary: `Nova did not list the VMs of ${of}`,
 		outlook:
-			'While that fails, vm_disks: ask holds every failed host, as does the lack of the section rabbitmq.',
+			'While that fails, failed hosts can be held: always with vm_disks: ask, and with fencing after a server error or without the section rabbitmq.',
 		next: `check Nova's speed, the permissions in ${permissions}, and Neutron's service_type in docs/openstack-settings.md#each-service-needs-its-service_type.`,
 	}),
 	'nova-refuses': ({ request, tokenFault, cinderType }) =>

@@ -12,8 +12,6 @@ import { rekeyByHost } from '../model/host-match.ts';
 import type { ComputeService, ComputeServices, Vm, VmsOnHost } from '../model/openstack.ts';
 import { mapWithLimit } from '../model/selection.ts';
 import { needsVmLists } from '../model/settings.ts';
-import { vmListOf } from '../model/stored-vm-lists.ts';
-import { downVmsOf } from '../model/vm-list.ts';
 import type { World } from '../model/world.ts';
 
 /**
@@ -47,6 +45,19 @@ export function servicesOfHosts(
 
 type VmSource = Pick<Nova, 'readVms' | 'readVmIds' | 'readService'>;
 
+function omissionIn(
+	host: string,
+	listed: readonly Vm[],
+	ids: readonly string[],
+): NovaFailure | null {
+	const listedIds = new Set(listed.map(({ id }) => id));
+	return ids.every((id) => listedIds.has(id))
+		? null
+		: { ok: false, error: reasons.vmsOmitted(host) };
+}
+
+const isServerError = ({ status = 500 }: NovaFailure): boolean => status >= 500;
+
 /**
  * Returns why a list of a host's VMs cannot be believed, or null if it can. Nova leaves out the VMs of
  * a cell whose query has failed, and decides that anew for each request. So the list is compared with
@@ -61,14 +72,10 @@ export async function readOmission(
 	nova: VmSource,
 ): Promise<NovaFailure | null> {
 	const ids = await nova.readVmIds(host);
-	if (ids.ok) {
-		const listedIds = new Set(listed.map(({ id }) => id));
-		const isComplete = ids.value.every((id) => listedIds.has(id));
-		return isComplete ? null : { ok: false, error: reasons.vmsOmitted(host) };
-	}
+	if (ids.ok) return omissionIn(host, listed, ids.value);
 	// The cell that has failed may be another one, and a list that has VMs came from the host's.
 	if (listed.length > 0) return null;
-	if ((ids.status ?? 500) >= 500) return ids;
+	if (isServerError(ids)) return ids;
 	const service = await nova.readService(host);
 	if (!service.ok) return service;
 	return service.value
@@ -76,15 +83,28 @@ export async function readOmission(
 		: { ok: false, error: `Nova lists no nova-compute service on ${host}` };
 }
 
-/** Lists a host's VMs, and fails if some may be missing. That is checked if the list `isSuspect`. */
-export async function readAllVms(
+/** Lists a host's VMs, and fails if the list is empty and cannot be believed. */
+export async function readAllVms(host: string, nova: VmSource): Promise<NovaResult<readonly Vm[]>> {
+	const list = await nova.readVms(host);
+	if (!list.ok || list.value.length > 0) return list;
+	return (await readOmission(host, list.value, nova)) ?? list;
+}
+
+/**
+ * Lists a host's VMs for a gate, where a missing VM can lose its disk. A list that `isSuspect` needs the
+ * word of the hypervisor. If Nova will never show us that, only a list that has VMs counts: a host that
+ * is really empty loses nothing by its hold.
+ */
+async function readVmsForGate(
 	host: string,
 	nova: VmSource,
-	isSuspect = (vms: readonly Vm[]) => vms.length === 0,
-): Promise<NovaResult<readonly Vm[]>> {
+	isSuspect: (vms: readonly Vm[]) => boolean,
+): Promise<VmsOnHost> {
 	const list = await nova.readVms(host);
 	if (!list.ok || !isSuspect(list.value)) return list;
-	return (await readOmission(host, list.value, nova)) ?? list;
+	const ids = await nova.readVmIds(host);
+	if (ids.ok) return omissionIn(host, list.value, ids.value) ?? list;
+	return isServerError(ids) || list.value.length === 0 ? ids : list;
 }
 
 /** Nova is asked for the VMs of this many hosts at a time. */
@@ -106,16 +126,11 @@ export async function readVmsIntoWorld<W extends World>(
 	const readVms = async (host: string, name: string): Promise<VmsOnHost> => {
 		if (!nova) return { ok: false, error: reasons.noKeystone };
 		const last = evaluated.get(host)?.last;
-		const list = await readAllVms(
+		return readVmsForGate(
 			name,
 			nova,
 			(vms) => needsSecondSource(vms, last) || mayEndQueueHold(vms, last, world.settings),
 		);
-		// Not every Nova shows us its hypervisors, so our own list of this outage can object too.
-		const hasVmsLeft = downVmsOf(vmListOf(host, world.stored)).some(({ on }) => on === undefined);
-		return list.ok && list.value.length === 0 && hasVmsLeft
-			? { ok: false, error: reasons.vmsOmitted(name) }
-			: list;
 	};
 	const hosts = new Set([...hostsNeedingVmList(evaluated, world.settings), ...extraHosts]);
 	const lists = await mapWithLimit([...hosts], maxParallelVmLists, async (host) => {

@@ -19,14 +19,21 @@ function changeClients({ scheduler }: Cloud, changesTo: (nova: Nova) => Partial<
 		});
 }
 
+const onlyOnVolumes =
+	(readVms: Nova['readVms']): Nova['readVms'] =>
+	async (host) => {
+		const list = await readVms(host);
+		return list.ok ? { ok: true, value: list.value.filter((vm) => vm.bootsFromVolume) } : list;
+	};
+
 const omissions: Readonly<Record<string, (cloud: Cloud) => unknown>> = {
 	'lists no VM': ({ nova }) => Object.assign(nova, { omitsVms: true }),
 	'lists only the VMs on volumes': (cloud) =>
+		changeClients(cloud, ({ readVms }) => ({ readVms: onlyOnVolumes(readVms) })),
+	'lists only the VMs on volumes, and fails to show its hypervisors': (cloud) =>
 		changeClients(cloud, ({ readVms }) => ({
-			readVms: async (host) => {
-				const list = await readVms(host);
-				return list.ok ? { ok: true, value: list.value.filter((vm) => vm.bootsFromVolume) } : list;
-			},
+			readVms: onlyOnVolumes(readVms),
+			readVmIds: async () => ({ ok: false, error: 'Nova: 500', status: 500 }),
 		})),
 	'lists no VM, and refuses to show its hypervisors': (cloud) =>
 		changeClients(cloud, () => ({
@@ -61,6 +68,22 @@ test('a host with a local disk keeps its power if Nova lists no VM from the star
 		pages().map(({ code }) => code),
 		['held-by-disks'],
 	);
+});
+
+test('an empty list that no hypervisor confirms releases no host, even from the start (I24)', async () => {
+	const { cloud, wait } = await startWithLocalDisk();
+	omissions['lists no VM, and refuses to show its hypervisors']?.(cloud);
+	cloud.machine('n01').fail('off', 20);
+	await wait(400);
+	assert.deepEqual(cloud.masakari.rows, []);
+});
+
+test("the specification's two lines wait for no list of VMs", async () => {
+	const { cloud, until } = await startCloud({ otherSettings: { fencing: { mode: 'none' } } });
+	cloud.nova.omitsVms = true;
+	cloud.machine('n01').fail('off', 20);
+	await until(() => cloud.masakari.rows.length > 0);
+	assert.ok(cloud.time.seconds < 120, `${cloud.time.seconds} s`);
 });
 
 test('a disabled host does not count as drained because Nova lists none of its VMs (I17)', async () => {

@@ -127,8 +127,10 @@ export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null 
 	)
 		return { kind: 'nova-omits-host' };
 	// Masakari would find no VM either, and end the recovery. Nor is it known whether the host was drained.
+	// Without fencing, the specification's behaviour needs no list.
 	const { listing_error, is_unlistable } = vmListOf(host, stored) ?? {};
-	if (listing_error && !is_unlistable) return { kind: 'nova-away', error: listing_error };
+	if (listing_error && !is_unlistable && world.settings.fencing.mode !== 'none')
+		return { kind: 'nova-away', error: listing_error };
 	if (services.ok)
 		return hasNoOtherHostUp(host, services.byHost, shared.nova())
 			? { kind: 'nova-has-no-host' }

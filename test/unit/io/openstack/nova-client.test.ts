@@ -149,6 +149,16 @@ test("a host's VMs are read from all pages, and a page that fails voids the list
 	assert.equal((await (await open(t, 93, pages)).nova.readVms('n3')).ok, false);
 });
 
+test('an empty page ends a list of VMs only if the page before it can be read again', async (t) => {
+	const { nova } = await open(t, 93, {
+		[listCall]: [200, { servers: [vm, secondVm], servers_links: [{ rel: 'next' }] }],
+		[`${listCall}&marker=${secondVm.id}`]: [200, { servers: [] }],
+		[`${listCall}&marker=${vm.id}`]: [200, { servers: [] }],
+	});
+	const list = await nova.readVms('n3');
+	assert.match(list.ok ? '' : list.error, /a page of a list of VMs is missing/);
+});
+
 test("a hypervisor's VMs leave out those of a similar name, and those that are soft-deleted", async (t) => {
 	const hypervisors = [
 		{ service: { host: 'n3' }, servers: [{ uuid: vm.id }, { uuid: secondVm.id }] },
