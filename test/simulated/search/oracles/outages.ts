@@ -153,7 +153,8 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 			(nova.vmsOn(host).some(({ state, task }) => state !== 'active' || task !== null) ||
 				history('nova-slow').isTrue),
 		'engines-are-not-counted': () =>
-			hasOpenQuestions(world) && cloud.masakari.stoppedNotifications.some(isUnfinished),
+			hasOpenQuestions(world) &&
+			cloud.masakari.stoppedNotifications.some((row) => row.host !== host && isUnfinished(row)),
 		'failed-together': () => hasFailedTogether(world, host),
 		'fails-again-after-another-host': () => hasFailedAroundAnother(world, host),
 		'hourly-limit': () => isHourlyLimitReached(world, host),
