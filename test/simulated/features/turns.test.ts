@@ -42,6 +42,19 @@ test('hosts that lose their power together are reported in turn', async () => {
 	assert.deepEqual(overlaps, []);
 });
 
+test('a host that boots while it waits for its turn is in service again', async () => {
+	const { cloud, masakari, losePower, until, wait } = await startWith();
+	cloud.engine.waitSeconds = 600;
+	losePower('n01', 'n02');
+	await until(() => masakari.rows.length > 0);
+	await wait(30);
+	const waiting = masakari.rows[0]?.host === 'n01' ? 'n02' : 'n01';
+	assert.ok(cloud.nova.serviceOf(waiting).flags.isForcedDown);
+	cloud.machine(waiting).enter('booting');
+	await until(() => cloud.nova.isSchedulable(waiting));
+	assert.equal(masakari.stoppedNotifications.length, 1);
+});
+
 for (const [what, settings] of [
 	['one engine that retries', { masakari: { cloud: 'monitor', retrying_engines: 1 } }],
 	['fencing.mode: none', { fencing: { mode: 'none' }, storm: { at_once: 2 } }],

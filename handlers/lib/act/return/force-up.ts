@@ -27,10 +27,12 @@ export async function forceUp(
 		log('warn', journalTexts.notForcedUp, { host, reason: cleared.error });
 		return;
 	}
-	await updateIncident(kv, host, (current) =>
-		current.opened_at === incident.opened_at && current.nova
-			? { ...current, nova: { up_at: clock.now(), ...current.nova } }
-			: current,
-	);
+	await updateIncident(kv, host, (current) => {
+		const { nova: forced, ...unforced } = current;
+		if (current.opened_at !== incident.opened_at || !forced) return current;
+		// A host that fails again before its notification must be forced down anew.
+		if (current.state !== 'notified') return unforced;
+		return { ...current, nova: { up_at: clock.now(), ...forced } };
+	});
 	log('info', journalTexts.forcedUp, { host });
 }
