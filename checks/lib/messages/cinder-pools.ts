@@ -22,6 +22,12 @@ export const poolsWording = (doubt: PoolsDoubt) =>
 				next: "check cinder-api, cinder-scheduler and cinder-volume. After an upgrade, renew hostmonitor's credential.",
 			};
 
+/** What `status` and the checklist say while Cinder has never listed a pool. */
+export const poolsUnlistedWording = (error: string) => ({
+	text: `hostmonitor cannot list Cinder's pools, so it would not hold a failed host that serves volumes (${error})`,
+	next: "renew the credential's access rules with the playbook or hostmonitor protect --keys, and check Cinder's service_type and its services. See docs/storage.md#volumes-that-a-compute-host-serves",
+});
+
 /** The remedy for a host that serves volumes. */
 export const servedVolumesRemedy = (host: HeldHost) =>
 	isHealthy(host)

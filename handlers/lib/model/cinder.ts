@@ -16,7 +16,10 @@ export type PoolsReading =
 	| { readonly ok: true; readonly pools: readonly Pool[] | null }
 	| { readonly ok: false; readonly error: string };
 
-/** KV `pools/cinder/`. It is absent in a cloud without Cinder. */
+/**
+ * KV `pools/cinder/`. Its absence does not show that the cloud has no Cinder. It is also absent until the first
+ * reading, after a loss of KV, and if the settings need no pools or have no Keystone.
+ */
 export type CinderPools = shape.TypeOf<typeof cinderPoolsShape>;
 
 export const cinderPoolsShape = shape.kvValue({
@@ -24,7 +27,7 @@ export const cinderPoolsShape = shape.kvValue({
 	others: shape.recordOf(
 		shape.object({ protocol: shape.text, server: shape.optional(shape.text) }),
 	),
-	/** Only with `fencing.block`: when Cinder last listed any pool, and why it has not since. */
+	/** When Cinder last listed any pool, and why it has not since. An `error` alone means that it never has. */
 	listed_at: shape.optional(shape.epochMs),
 	error: shape.optional(shape.text),
 });

@@ -88,6 +88,10 @@ export interface Settings
 export const holdsForQueues = ({ fencing, deletesQueues, keepsQueues }: Settings): boolean =>
 	fencing.mode !== 'none' && !deletesQueues && !keepsQueues;
 
+/** Without fencing, and with a word on the disks, the matrix alone decides, and Cinder is not asked. */
+export const needsPools = ({ fencing, holdsForDisks }: Settings): boolean =>
+	fencing.mode !== 'none' || holdsForDisks === true;
+
 /** Whether a gate needs Nova's list of each failed host's VMs. */
 export const needsVmLists = (settings: Settings): boolean =>
 	!!settings.holdsForDisks || holdsForQueues(settings);

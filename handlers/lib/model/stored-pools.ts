@@ -22,3 +22,7 @@ export function poolsDoubt({ stored, now }: Pick<World, 'stored' | 'now'>): Pool
 	const isCurrent = ageOfPoolList(record, now) <= timersMs.poolListLifetime;
 	return isCurrent ? null : { error: record.error ?? 'no controller has asked Cinder lately' };
 }
+
+/** Whether Cinder has ever listed a pool. Until then, no host is known to serve volumes. */
+export const werePoolsListed = ({ annotations }: World['stored']): boolean =>
+	annotations.pools[cinderPoolsKey]?.value.listed_at !== undefined;

@@ -106,3 +106,31 @@ for (const [situation, fencing, change] of [
 		await story.until(() => isReported(story));
 	});
 }
+
+for (const [situation, fencing, changes, hasNote] of [
+	['Cinder has always refused the list', 'power-off', [{ error: 'Cinder: 401' }], true],
+	['Cinder has never listed a pool', 'power-off', [{ pools: [] }], true],
+	[
+		'the credential was renewed',
+		'power-off',
+		[{ error: 'Cinder: 401' }, { pools: [ceph], error: null }],
+		false,
+	],
+	['Cinder fails after a list', 'power-off', [{ pools: [ceph] }, { error: 'Cinder: 503' }], false],
+	['the cloud has no Cinder', 'power-off', [{ pools: null }], false],
+	['the matrix alone decides', 'none', [{ error: 'Cinder: 401' }], false],
+] as const) {
+	test(`status has ${hasNote ? 'a' : 'no'} note on unlisted pools, and no finding or event, if ${situation}`, async () => {
+		const { cloud, wait, run, events } = await startCloud({ fencing });
+		cloud.cinder.pools = [lvm];
+		for (const change of changes) {
+			Object.assign(cloud.cinder, change);
+			await wait(400);
+		}
+		const { text } = await run(status);
+		assert.equal(/cannot list Cinder's pools.*access\s+rules.*service_type/s.test(text), hasNote);
+		// The playbook's last task fails for a finding, and for a host that is not protected.
+		const { findings, protection } = JSON.parse((await run(status, '--json')).text);
+		assert.deepEqual([findings, Object.values(protection).filter(Boolean), events], [[], [], []]);
+	});
+}

@@ -7,18 +7,15 @@
  * remembered, until an operator deletes the record.
  */
 
+import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import { type CinderPools, cinderPoolsKey, type PoolsReading } from '../../model/cinder.ts';
 import type { Cause } from '../../model/hold.ts';
-import type { Settings } from '../../model/settings.ts';
+import { needsPools } from '../../model/settings.ts';
 import { ageOfPoolList, poolsDoubt } from '../../model/stored-pools.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isSameJson, type World } from '../../model/world.ts';
-
-/** Without fencing, and with a word on the disks, the matrix alone decides, and Cinder is not asked. */
-export const needsPools = ({ fencing, holdsForDisks }: Settings): boolean =>
-	fencing.mode !== 'none' || holdsForDisks === true;
 
 const backendOf = (pool: string): string => pool.split('#', 1)[0] ?? pool;
 
@@ -26,7 +23,7 @@ const backendOf = (pool: string): string => pool.split('#', 1)[0] ?? pool;
 export function withPoolsReading(
 	before: CinderPools | null,
 	reading: PoolsReading,
-	{ settings, now }: Pick<World, 'settings' | 'now'>,
+	now: EpochMs,
 ): CinderPools | null {
 	const pools = (reading.ok && reading.pools) || [];
 	const listed = new Set(pools.map(({ name }) => backendOf(name)));
@@ -37,8 +34,8 @@ export function withPoolsReading(
 			.map(({ name, ...backend }) => [backendOf(name), backend] as const),
 	];
 	const others = Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
-	const needsDate = settings.fencing.block !== undefined && !(reading.ok && reading.pools === null);
-	if (!needsDate && entries.length === 0) return null;
+	const mayHaveCinder = !reading.ok || reading.pools !== null;
+	if (!mayHaveCinder && entries.length === 0) return null;
 	const { listed_at, error: _, ...rest }: CinderPools = before ?? { version: 1, others };
 	// A controller that cannot read Cinder says nothing while another one can.
 	const isFresh = ageOfPoolList(before, now) < timersMs.poolListLifetime / 3;
@@ -47,7 +44,7 @@ export function withPoolsReading(
 		pools.length > 0 || isFresh
 			? { listed_at: isFresh ? (listed_at ?? now) : now }
 			: { ...(listed_at !== undefined && { listed_at }), error: failure };
-	const after = { ...rest, others, ...(needsDate && dates) };
+	const after = { ...rest, others, ...(mayHaveCinder && dates) };
 	return isSameJson(before, after) ? before : after;
 }
 
