@@ -76,7 +76,7 @@ export interface Settings
 	readonly requiredHaKey?: string;
 	/** `masakari.wait`. No power-off or notification depends on it, and it is not part of the digest. */
 	readonly masakariWaitMs?: number;
-	/** `masakari.retrying_engines`. Unless it is 1, hosts are reported in turn. It is not part of the digest. */
+	/** `masakari.retrying_engines`. Unless it is 0 or 1, hosts are reported in turn. It is not part of the digest. */
 	readonly retryingEngines?: number;
 	/** The configuration has the section `rabbitmq`. It is not part of the digest. */
 	readonly deletesQueues?: true;
@@ -96,9 +96,9 @@ export const needsPools = ({ fencing, holdsForDisks }: Settings): boolean =>
 export const needsVmLists = (settings: Settings): boolean =>
 	!!settings.holdsForDisks || holdsForQueues(settings);
 
-/** Whether a notification waits for the end of the others. By default, each of Masakari's engines retries. */
-export const reportsInTurn = ({ fencing, retryingEngines }: Settings): boolean =>
-	fencing.mode !== 'none' && retryingEngines !== 1;
+/** Whether a notification waits for the end of the others. A race takes two engines that retry, and by default all do. */
+export const reportsInTurn = ({ fencing, retryingEngines = Infinity }: Settings): boolean =>
+	fencing.mode !== 'none' && retryingEngines > 1;
 
 /** Returns the longer of `storm.recover_after` and `fencing.block_after`, or 0 if neither is set. */
 export const longestStormHoldMs = ({ storm, fencing }: Settings): number =>

@@ -99,7 +99,7 @@ const masakari = section(
 		}),
 		retrying_engines: setting(wholeNumber(0, 100), {
 			description:
-				'How many masakari-engine processes retry failed evacuations. No API shows that, so the playbook counts them. Without the playbook, set this value yourself. An engine retries unless its `process_unfinished_notifications_interval` is negative. [Exactly one engine should retry](../openstack-settings.md#let-only-one-masakari-engine-retry), because several can start a VM twice. Unless the value is 1, or `fencing.mode` is `none`, hostmonitor reports no host while the notification of another host is unfinished. The checklist says `ready to act` only with 1. If the value is above 1 or not set, `restart-vms` and `evacuate_vms` also evacuate no VM while Masakari works on any other host.',
+				'How many masakari-engine processes retry failed evacuations. No API shows that, so the playbook counts them. Without the playbook, set this value yourself. An engine retries unless its `process_unfinished_notifications_interval` is negative. [Exactly one engine should retry](../openstack-settings.md#let-only-one-masakari-engine-retry), because several can start a VM twice. Unless the value is 0 or 1, or `fencing.mode` is `none`, hostmonitor reports no host while the notification of another host is unfinished. The checklist says `ready to act` only with 1. If the value is above 1 or not set, `restart-vms` and `evacuate_vms` also evacuate no VM while Masakari works on any other host.',
 		}),
 	},
 	{ description: expectedMasakariText },

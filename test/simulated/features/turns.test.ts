@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { recover } from '#cli/operate/recover.ts';
+import { status } from '#cli/operate/status/command.ts';
 import { isUnfinished } from '#cli/simulator/virtual-masakari.ts';
 import { startCloud } from './operated-cloud.ts';
 
@@ -57,6 +58,7 @@ test('a host that boots while it waits for its turn is in service again', async 
 
 for (const [what, settings] of [
 	['one engine that retries', { masakari: { cloud: 'monitor', retrying_engines: 1 } }],
+	['no engine that retries', { masakari: { cloud: 'monitor', retrying_engines: 0 } }],
 	['fencing.mode: none', { fencing: { mode: 'none' }, storm: { at_once: 2 } }],
 ] as const) {
 	test(`with ${what}, no notification waits for another`, async () => {
@@ -129,4 +131,28 @@ test('an empty list of notifications ends no wait', async () => {
 	masakari.status = () => null;
 	await wait(400);
 	assert.equal(masakari.rows.length, 1);
+});
+
+test('status calls no host protected while a stalled notification would hold it, and only n01 has events', async () => {
+	const { cloud, masakari, losePower, until, wait, run, events } = await startWith();
+	cloud.engine.isAway = true;
+	losePower('n01');
+	await until(() => masakari.rows.length > 0);
+	await wait(900);
+	const { text } = await run(status);
+	assert.match(text, /0 of 6 hosts are protected.*held-by-masakari.*finished\s+with\s+n01/s);
+	assert.deepEqual([...new Set(events.map(({ host }) => host))], ['n01']);
+	for (const one of cloud.controllers) one.settings = { ...one.settings, retryingEngines: 1 };
+	await wait(60);
+	assert.match((await run(status)).text, /5 of 6 hosts are protected/);
+});
+
+test('the other hosts stay protected during an ordinary evacuation', async () => {
+	const { masakari, losePower, until, wait, run } = await startWith();
+	losePower('n01');
+	await until(() => masakari.rows.length > 0);
+	while (masakari.rows.some(isUnfinished)) {
+		assert.match((await run(status)).text, /5 of 6 hosts are protected/);
+		await wait(20);
+	}
 });

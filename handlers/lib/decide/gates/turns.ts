@@ -1,5 +1,5 @@
 /**
- * The part of the gate `masakari` that reports hosts in turn, unless only one engine retries (I2). Each
+ * The part of the gate `masakari` that reports hosts in turn, unless at most one engine retries (I2). Each
  * engine lists the notifications in `error`, and takes them up one after the other without looking again.
  * With two on the list, a second engine takes up the one that is still waiting, and the first repeats it
  * minutes later. A VM is then evacuated twice, and can run twice.

@@ -118,6 +118,26 @@ export function recoveryProblem(
 }
 
 /**
+ * Returns Masakari's names of the hosts whose notifications make no progress. One that is `new` or `error`
+ * counts even if somebody else has moved its VMs, because it still waits for an engine.
+ */
+export function hostsWithStalledNotification(
+	world: Pick<World, 'stored' | 'settings' | 'now'>,
+): string[] {
+	const isStalled = (record: Incident, lostAt?: EpochMs) => {
+		const { vms: _, ...withoutVms } = record;
+		const judged = record.masakari_status === 'running' ? record : withoutVms;
+		return recoveryProblem(judged, world.now, lostAt) === 'stalled';
+	};
+	return [
+		...Object.entries(world.stored.incidents).flatMap(([host, { value }]) =>
+			isStalled(value, lostAtMs(host, world)) ? value.name : [],
+		),
+		...recentRecoveries(world).flatMap(({ record }) => (isStalled(record) ? record.name : [])),
+	];
+}
+
+/**
  * Moving and starting a VM can take this long, so a shorter delay is not blamed on Masakari's wait.
  */
 const maxMoveMs = 90_000;
