@@ -1,6 +1,8 @@
 /** The record of a host that is on Ceph's blocklist. It is stored as it is declared here. */
 
 import * as shape from '../base/shape.ts';
+import type { EpochMs } from '../base/time.ts';
+import { timersMs } from './timers.ts';
 
 /** The power-off that a blocked host still needs: see `decide/fencing/pending-power-off.ts`. */
 export type PendingPowerOff = shape.TypeOf<typeof pendingPowerOffShape>;
@@ -47,3 +49,13 @@ export const blockShape = shape.kvValue({
 /** Whether Ceph has had the block, and lost it without our lifting it. */
 export const isLostFromBlocklist = ({ confirmed_at, listed }: Block): boolean =>
 	confirmed_at !== undefined && listed === false;
+
+/** Whether the host was blocked for this incident, and has been sent its pending power-off since. */
+export const isPoweredOffAfterBlock = (
+	block: Block | undefined,
+	{ opened_at }: { readonly opened_at: EpochMs },
+): boolean => block?.opened_at === opened_at && block.power_off?.sent_at !== undefined;
+
+/** Whether the networks may still show the host up, although it has been sent its power-off. */
+export const isJustPoweredOff = ({ power_off }: Block, now: EpochMs): boolean =>
+	Math.abs(now - (power_off?.sent_at ?? -Infinity)) < timersMs.powerOffDetection;

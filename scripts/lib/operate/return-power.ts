@@ -5,13 +5,13 @@
  */
 
 import { withLongNovaTimeout } from '#core/context.ts';
-import { isJustPoweredOff } from '#core/decide/fencing/pending-power-off.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { countOldCopies, isAnyVmMoving } from '#core/decide/incident/evacuations.ts';
 import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import { readStored } from '#core/kv/store.ts';
+import { isJustPoweredOff } from '#core/model/block.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuating } from '#core/model/incident.ts';
 import { isLostNotification } from '#core/model/lost-recovery.ts';

@@ -11,6 +11,7 @@ import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
+import { isPoweredOffAfterBlock } from '../../model/block.ts';
 import type { FenceAction } from '../../model/fencing-job.ts';
 import {
 	finalStatuses,
@@ -77,12 +78,6 @@ export function earlyReturnOf(
 	return earlyReturn?.opened_at === opened_at ? earlyReturn : undefined;
 }
 
-/** Whether the host was blocked for this incident, and has been sent its pending power-off since. */
-export function isPoweredOffAfterBlock(host: string, incident: Incident, stored: Stored): boolean {
-	const block = stored.annotations.blocked[host]?.value;
-	return block?.opened_at === incident.opened_at && block.power_off?.sent_at !== undefined;
-}
-
 /** Returns the incident with the power-offs that were sent after its notification. */
 export const withLaterPowerOffs = <T extends Incident>(
 	host: string,
@@ -91,7 +86,7 @@ export const withLaterPowerOffs = <T extends Incident>(
 ) => ({
 	...incident,
 	refences: earlyReturnOf(host, incident, stored)?.offs ?? 0,
-	isPoweredOffAfterBlock: isPoweredOffAfterBlock(host, incident, stored),
+	isPoweredOffAfterBlock: isPoweredOffAfterBlock(stored.annotations.blocked[host]?.value, incident),
 });
 
 export const newEarlyReturn = ({ opened_at }: Incident, now: EpochMs): EarlyReturn => ({

@@ -9,7 +9,7 @@
  */
 
 import type { EpochMs, Seconds } from '../../base/time.ts';
-import type { Block, PendingPowerOff } from '../../model/block.ts';
+import { type Block, isJustPoweredOff, type PendingPowerOff } from '../../model/block.ts';
 import { type Incident, isByOperator, isEvacuating } from '../../model/incident.ts';
 import { hostIdOf } from '../../model/names.ts';
 import type { PowerReading } from '../../model/power.ts';
@@ -41,10 +41,6 @@ export function isPowerOffPending(host: string, incident: Incident, world: World
 	if (offs > 0 || doubt || fencing?.doubt !== undefined) return false;
 	return runsWithoutReboot(block) || Math.abs(now - notified_at) < timersMs.maxKeepOff;
 }
-
-/** Whether the networks may still show the host up, although it has been sent its power-off. */
-export const isJustPoweredOff = ({ power_off }: Block, now: EpochMs): boolean =>
-	Math.abs(now - (power_off?.sent_at ?? -Infinity)) < timersMs.powerOffDetection;
 
 /**
  * Whether the incident of a host that has been back for `backSeconds` stays open for its power-off, which
