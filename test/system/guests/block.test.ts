@@ -33,7 +33,8 @@ story(
 
 /**
  * Cuts the host off together with its BMC, and lets it come back with its old guest still running.
- * Its storage is back first, so that only the block stops that guest.
+ * Its storage is back first, so that only the block stops that guest. Its BMC stays silent, or the host
+ * would be powered off.
  */
 async function blockAndReconnect(story: Story): Promise<void> {
 	const { host, guest } = story;
@@ -48,7 +49,6 @@ async function blockAndReconnect(story: Story): Promise<void> {
 	);
 	await story.untilNotified('finished');
 	await host.reconnect();
-	host.setBmcSilent(false);
 	await story.untilFinding('host-blocked');
 }
 
@@ -63,6 +63,7 @@ story(
 
 		await host.restartNovaCompute();
 		await lab.returnToService();
+		host.setBmcSilent(false);
 		assert.equal(await lab.isBlocked(), false);
 		assert.equal(await host.hasDomains(), false);
 		await story.assertMovedSafely();
@@ -87,6 +88,7 @@ story(
 		assert.equal(await lab.tryToReturn(), false);
 		assert.ok(await lab.isBlocked());
 
+		host.setBmcSilent(false);
 		await story.repair();
 		assert.equal(await lab.isBlocked(), false);
 	},

@@ -31,7 +31,6 @@ story(
 		const reconnectedAt = lab.now();
 		for (const { host, guest } of rack) {
 			await host.reconnect();
-			host.setBmcSilent(false);
 			await guest.untilWrite(
 				'a refused write',
 				(one) => one.host === host.name && !one.isAcknowledged && one.at >= reconnectedAt,
@@ -42,6 +41,7 @@ story(
 			const { copies, sawOtherWriter, lateWrites } = await guest.readDisk();
 			assert.deepEqual([copies, sawOtherWriter, lateWrites], [2, 0, 0], host.name);
 		}
+		for (const { host } of rack) host.setBmcSilent(false);
 		await Promise.all(rack.map(({ host }) => host.boot()));
 		for (const { host } of rack) await lab.returnToService(host);
 	},
