@@ -22,7 +22,10 @@ export function runbookAnchorOf(findingCode: string): string {
 const withCommandAsCode = (text: string): string =>
 	plainText(text.replace(/(?<=\b(?:run|configure): )[^`]+$/, code));
 
-/** Quotes paragraphs of a code's first sample, after the levels that its samples have. */
+/**
+ * Quotes paragraphs of a code's first sample, after the levels that its samples have. The first ends
+ * with the code in brackets, because a reader searches the page for what the alert shows.
+ */
 const quoting =
 	(paragraphsOf: (sample: Finding) => readonly string[]) =>
 	(findingCode: string, samples: readonly Finding[]): string | undefined => {
@@ -31,7 +34,8 @@ const quoting =
 		if (!first) return undefined;
 		const levels = [...new Set(own.map(({ level }) => level))].toSorted();
 		const label = levels.map((level) => levelNames[level]).join(' or ');
-		const text = paragraphsOf(first).filter(Boolean).join('\n>\n> ');
+		const [lead, ...rest] = paragraphsOf(first);
+		const text = [`${lead} [${findingCode}]`, ...rest].filter(Boolean).join('\n>\n> ');
 		return `> **${label.charAt(0).toUpperCase()}${label.slice(1)}:** ${text}`;
 	};
 

@@ -29,6 +29,13 @@ test("each code's entry begins with the block that quotes its alert and its leve
 	);
 });
 
+test('a search of the page for a code in brackets, as an alert has it, finds its entry', () => {
+	assert.deepEqual(
+		findingCodes.filter((code) => !page.includes(` [${code}]\n`)),
+		[],
+	);
+});
+
 test('an entry that quotes only the summary has written steps', () => {
 	const withoutSteps = /generated: alert-summary \S+ -->\n\n.*\n\n<!-- end generated -->\n+(#|$)/g;
 	assert.equal(page.match(withoutSteps), null);
