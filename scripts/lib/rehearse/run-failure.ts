@@ -92,7 +92,8 @@ const settleSeconds = 45;
 
 /**
  * The BMCs of held hosts are read in every cycle, so those cycles are never idle. To save run time,
- * most of them are skipped after this long without a change.
+ * most of them are skipped after this long without a change. The step that ends a long wait can
+ * therefore be shown somewhat late.
  */
 const throttleAfterSeconds = 70;
 

@@ -1,6 +1,7 @@
 /**
  * A simulated copy of the operator's cloud, with the actions that a failure or an operator can
- * apply to it. Times are seconds since the failure began.
+ * apply to it. Times are seconds since the failure began. The simulated controllers are never
+ * overloaded, so real ones that are notify Masakari later.
  */
 
 import { bmcFaultsCodec } from '#core/codecs/bmc-faults.ts';
