@@ -1,6 +1,7 @@
 /**
  * Keeps a message from becoming markup in a chat. Any tenant can name a VM, and that name also appears
  * in Nova's faults, and in shortened forms. So the whole message is treated, and not only known names.
+ * A chat may still turn a bare domain name into a link.
  */
 
 const markup = [

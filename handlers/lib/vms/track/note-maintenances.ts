@@ -13,7 +13,10 @@ import { movedVmsOf } from '../../model/vm-list.ts';
 import type { Stored } from '../../model/world.ts';
 import { readAllVms } from '../../observe/nova.ts';
 
-/** One run notes this many hosts, because listing VMs is expensive for Nova. Later runs take the others. */
+/**
+ * One run notes this many hosts, because listing VMs is expensive for Nova. Later runs take the others,
+ * so a VM that arrives on one of those meanwhile counts as the host's own, and its outage as planned.
+ */
 const maxHostsAtOnce = 16;
 
 /** `services` are those of the hosts in maintenance. A request that fails leaves its host to a later run. */
