@@ -25,7 +25,8 @@ const refusalTexts = {
 
 /**
  * Cinder and Neutron hide other projects' volumes and ports from anybody but an administrator. Before
- * a reboot, Nova deletes the mapping of each volume that Cinder hides.
+ * a reboot, Nova deletes the mapping of each volume that Cinder hides. With Cinder 28 or later, a
+ * hard reboot without the role admin therefore detaches the VM's volumes.
  */
 export const isAdmin = ({ roles }: Pick<Authorization, 'roles'>): boolean =>
 	roles?.includes('admin') === true;
