@@ -13,6 +13,7 @@ const openGateTexts: Readonly<Record<GateCode, (facts: OpenGateFacts) => string>
 	unreadable: () => 'the KV keys that concern it can be parsed',
 	paused: () => 'recoveries are not paused',
 	maintenance: () => 'it is not in maintenance',
+	migration: () => 'no VM of it is in a migration that an evacuation could harm',
 	drained: () => 'it was not both disabled in Nova and without VMs when it failed',
 	overdue: () => 'no maintenance expired while it was down',
 	leaving: () => 'none of its Consul agents left gracefully',

@@ -47,6 +47,8 @@ const recordedVmShape = shape.object({
 	project: shape.optional(shape.text),
 	/** Nova or a BMC has shown that it did not run. Otherwise its host may only have been cut off. */
 	has_stopped: shape.optional(shape.boolean),
+	/** When it went down, if that was after its host's failure, which has then interrupted its migration. */
+	down_at: shape.optional(shape.epochMs),
 	/** When the cycles last asked Nova to start it. */
 	tried_at: shape.optional(shape.epochMs),
 	end: shape.optional(endShape),

@@ -138,6 +138,7 @@ export const findingTraits: Readonly<Record<Code, Traits>> = {
 	'recovery-stalled': outage('cycle'),
 	'vms-run-twice': outage('cycle'),
 	'evacuated-twice': outage('cycle'),
+	'migration-interrupted': outage('cycle'),
 	'coming-back': outage('cycle'),
 	'vms-stopped': outage('cycle'),
 	'vms-down': outage('cycle'),

@@ -5,12 +5,14 @@
 
 import type { EpochMs, Seconds } from '../base/time.ts';
 import type { Override, WrongBmcFacts } from './kv.ts';
+import type { MigratingVm } from './migration.ts';
 
 /** All gates, in the order in which they are evaluated and shown. `together` is the storm gate. */
 export const gateNames = [
 	'unreadable',
 	'paused',
 	'maintenance',
+	'migration',
 	'drained',
 	'overdue',
 	'leaving',
@@ -52,6 +54,8 @@ export interface Causes {
 	paused: { pause: string; said: Override };
 	maintenance: { said: Override };
 	'consul-maint': { networks: readonly string[] };
+	/** Nova was moving these VMs, and their evacuation could do harm. */
+	'moves-vms': { vms: readonly MigratingVm[] };
 	/** An operator had disabled the host in Nova, and it had no VM, when it went down. */
 	drained: unknown;
 	/** The host was still down when this maintenance expired. */

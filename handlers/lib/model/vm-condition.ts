@@ -107,3 +107,11 @@ export function hasIdleGuest({ status, power }: ShownVm): boolean {
 	if (byStatus.get(status) === 'paused') return power !== 'shut-down' && power !== 'no-guest';
 	return status === 'ERROR' && (power === 'running' || power === 'paused');
 }
+
+/** Whether a VM has a disk that is no volume, or Nova has not shown the VM. A swap disk holds no data. */
+export const mayHaveLocalDisk = (vm: Vm | undefined): boolean =>
+	!vm?.bootsFromVolume || !!vm.mayHaveEphemeralDisk;
+
+/** Whether Nova has accepted a start or a reboot of a stopped VM, which its host has yet to carry out. */
+export const awaitsStart = (vm: ShownVm): boolean =>
+	vm.status === 'SHUTOFF' && vmConditionOf(vm) === 'starting';

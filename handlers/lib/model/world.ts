@@ -25,6 +25,7 @@ import type {
 } from './kv.ts';
 import type { Ledger, LedgerIndex } from './ledger.ts';
 import type { Verdict } from './matrix.ts';
+import type { MigratingVm } from './migration.ts';
 import type { ComputeServices, MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
 import type { SharedFacts } from './shared-facts.ts';
@@ -148,6 +149,8 @@ export interface World {
 	readonly masakari: MasakariFacts | null;
 	/** The VMs of each failed host. They are read only with `vm_disks: ask`. */
 	readonly vms?: ReadonlyMap<string, VmsOnHost>;
+	/** By host, its VMs that are in a harmful step of a migration. Read only for the last check before a request. */
+	readonly migratingVms?: ReadonlyMap<string, readonly MigratingVm[]>;
 	/** Only `observeWithMasakari` reads this. It tells which hosts are protected, and no decision uses it. */
 	readonly readiness?: Readiness;
 	/** Null if no decision needs them, or Nova is not used. */

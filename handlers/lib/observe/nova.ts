@@ -9,9 +9,11 @@ import { servicesByName } from '../decide/network/service-names.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import { reasons } from '../messages/reasons.ts';
 import { rekeyByHost } from '../model/host-match.ts';
+import { harmfulStepOf, type MigratingVm, markFactsOf } from '../model/migration.ts';
 import type { ComputeService, ComputeServices, Vm, VmsOnHost } from '../model/openstack.ts';
 import { mapWithLimit } from '../model/selection.ts';
 import { needsVmLists } from '../model/settings.ts';
+import { isInMigration } from '../model/vm-condition.ts';
 import type { World } from '../model/world.ts';
 
 /**
@@ -138,4 +140,30 @@ export async function readVmsIntoWorld<W extends World>(
 		return name ? [[host, cached?.get(host) ?? (await readVms(host, name))] as const] : [];
 	});
 	return { ...world, vms: new Map(lists.flat()) };
+}
+
+/**
+ * Lists the VMs of these hosts that are in a harmful step of a migration. A host is left out if Nova does
+ * not answer: its stored marks then decide, and Nova's records still show such a VM after its evacuation.
+ */
+export async function readMigratingVms(
+	hosts: readonly string[],
+	world: World,
+	{ nova }: Context,
+): Promise<Map<string, MigratingVm[]>> {
+	if (!nova || world.settings.fencing.mode === 'none') return new Map();
+	const lists = await mapWithLimit(hosts, maxParallelVmLists, async (host) => {
+		const name = nameInMasakari(host, world);
+		if (!name) return [];
+		const listed = world.vms?.get(host) ?? (await nova.readMigratingVms(name));
+		if (!listed.ok || !listed.value.some(isInMigration)) return [];
+		const records = await nova.readMigrations({ host: name });
+		const vms = listed.value.flatMap((vm) => {
+			const record = records.ok ? records.value.find((one) => one.vm === vm.id) : undefined;
+			const step = harmfulStepOf(vm, record);
+			return step ? { ...markFactsOf(vm, record, name), step } : [];
+		});
+		return [[host, vms] as const];
+	});
+	return new Map(lists.flat());
 }

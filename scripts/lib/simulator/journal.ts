@@ -1,6 +1,7 @@
 /** How the parts of a simulated cloud tell each other, and a test, what happens. */
 
 import { EventEmitter } from 'node:events';
+import type { SimulatedStep } from './virtual-vm.ts';
 
 /** What the product does to a host. */
 export type Action = 'power-off' | 'block' | 'unblock' | 'force-down' | 'enable' | 'report';
@@ -11,6 +12,7 @@ export type Happening =
 	| 'boot'
 	| 'nova-compute'
 	| 'removed'
+	| `step-${SimulatedStep}`
 	| `${'evacuation' | 'migration'}-${'finished' | 'failed'}`;
 
 export class Journal extends EventEmitter<{

@@ -2,7 +2,12 @@
 
 import { type Nova, type NovaResult, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
 import { reasons } from '#core/messages/reasons.ts';
-import { type ComputeService, stoppedStatuses, type Vm } from '#core/model/openstack.ts';
+import {
+	type ComputeService,
+	migratingStatuses,
+	stoppedStatuses,
+	type Vm,
+} from '#core/model/openstack.ts';
 import { evacuate } from './evacuation.ts';
 import type { Process } from './process.ts';
 import { inService, type ServiceFlags, type VirtualNova } from './virtual-nova.ts';
@@ -66,7 +71,7 @@ export function openNovaApi(
 			...(task && { task }),
 			...(vm.isLocked && { isLocked: true }),
 			...(vm.isHaEnabled && { trueMetadataKeys: ['HA_Enabled'] }),
-			...(!vm.hasLocalDisk && { bootsFromVolume: true }),
+			...(!vm.hasLocalDisk && !vm.hasDiskFile && { bootsFromVolume: true }),
 		};
 	};
 	const find = (id: string) => nova.vms.find((vm) => vm.id === id && vm.status !== 'DELETED');
@@ -86,6 +91,26 @@ export function openNovaApi(
 				nova.onListing(controller);
 				return isListed(host) && !nova.omitsVms ? nova.vmsOn(host).map(describeVm) : [];
 			}),
+		readMigratingVms: (host) =>
+			read(() =>
+				(isListed(host) && !nova.omitsVms ? nova.vmsOn(host) : [])
+					.filter(({ status }) => migratingStatuses.includes(status))
+					.map(describeVm),
+			),
+		readMigrations: (of) =>
+			read(() =>
+				[...nova.migrations, ...nova.evacuations.map((one) => ({ ...one, type: 'evacuation' }))]
+					.filter(({ vm, from, to, status }) => {
+						if ('status' in of) return status === of.status;
+						return 'host' in of ? [from, to].includes(of.host) : vm.id === of.instance_uuid;
+					})
+					.filter(({ vm }) => vm.state !== 'deleted' && isListed(vm.host))
+					.sort((a, b) => b.id - a.id)
+					.map(({ id, vm, type, status, from, to, createdAt, updatedAt }) => ({
+						...{ id, vm: vm.id, type, status, from, to },
+						...{ createdAt: msOf(createdAt), updatedAt: msOf(updatedAt) },
+					})),
+			),
 		readVmIds: (host) =>
 			request((): NovaResult<string[]> => {
 				if (nova.omitsVms || nova.hostsInDownCell.size > 0) return refusal(500);

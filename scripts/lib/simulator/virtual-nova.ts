@@ -14,7 +14,7 @@ import type { Random } from './random.ts';
 import type { Timeline } from './timeline.ts';
 import { VirtualBroker } from './virtual-broker.ts';
 import type { VirtualCeph } from './virtual-ceph.ts';
-import { type Evacuation, VirtualVm, type VmState } from './virtual-vm.ts';
+import { type Evacuation, type VirtualMigration, VirtualVm, type VmState } from './virtual-vm.ts';
 
 export type ServiceFlags = Pick<ComputeService, 'isEnabled' | 'disabledReason' | 'isForcedDown'>;
 
@@ -52,6 +52,7 @@ export const inService: ServiceFlags = {
 export class VirtualNova {
 	readonly vms: VirtualVm[] = [];
 	evacuations: Evacuation[] = [];
+	readonly migrations: VirtualMigration[] = [];
 	recordCount = 0;
 	/** Is called for each request that Nova has accepted, before that has any effect. */
 	onAction = (_vm: VirtualVm, _action: VmAction) => {};
@@ -66,6 +67,8 @@ export class VirtualNova {
 	readonly broker = new VirtualBroker();
 	/** Each `VM HOST` whose rebuild has begun on that host, and does not end for now. */
 	readonly heldRebuilds = new Set<string>();
+	/** Each `VM STEP` of a migration that does not end for now. */
+	readonly heldSteps = new Set<string>();
 	/** Its options `report_interval` and `service_down_time`. */
 	reportSeconds: number = assumedTimes.novaReport.seconds;
 	downSeconds: number = assumedTimes.novaDown.seconds;
@@ -333,7 +336,7 @@ export class VirtualNova {
 		// Without a compute node it completes no record.
 		if (!service.lacksNode) this.#removeOldCopies(host);
 		service.lacksNode = false;
-		for (const vm of this.vmsOn(host)) if (vm.task === 'migrating') this.update(vm, { task: null });
+		for (const vm of this.vmsOn(host)) this.#resetMigration(vm);
 		for (const vm of this.resumesVms ? stoppedVms() : []) {
 			if (this.canWrite(host)) this.startVm(vm);
 			else this.update(vm, { state: 'error' });
@@ -343,9 +346,38 @@ export class VirtualNova {
 		journal.emit('happening', 'nova-compute', host);
 	}
 
+	/** What nova-compute does at its start with a VM whose migration it has lost. */
+	#resetMigration(vm: VirtualVm): void {
+		const record = this.migrations.findLast((one) => one.vm === vm);
+		if (vm.task === 'migrating' && record?.status === 'running')
+			Object.assign(record, { status: 'error', updatedAt: this.clockSeconds });
+		if (vm.task === 'resize_migrating') {
+			vm.hasUnfinishedDisk = false;
+			if (this.canWrite(vm.host)) this.startVm(vm);
+		}
+		if (['migrating', 'resize_prep', 'resize_migrating'].includes(vm.task ?? '') && record)
+			this.update(vm, { task: null });
+	}
+
+	/** Whether the VM's guest has switched to another host, and has not been started here since. */
+	#hasLeftItsHost(vm: VirtualVm): boolean {
+		const record = this.migrations.findLast((one) => one.vm === vm);
+		const last = vm.actions.find(({ name }) => name !== 'resetState');
+		return (
+			last?.name === 'live-migration' &&
+			record?.from === vm.host &&
+			record.steps.includes('switched')
+		);
+	}
+
 	/** nova-compute stops only an active or paused VM whose guest is off, and skips one with a task. */
 	#syncPowerState(vm: VirtualVm): void {
 		if (vm.task || vm.copies.has(vm.host) || vm.power === 'shut-down') return;
+		// A live migration takes the guest's definition with it, and nova-compute ignores a VM that lacks one.
+		if (this.#hasLeftItsHost(vm)) {
+			if (vm.power !== 'no-guest') this.update(vm, { power: 'no-guest' });
+			return;
+		}
 		const isStopped = vm.state === 'active' || vm.state === 'paused';
 		if (isStopped) this.logAction(vm, 'stop', null);
 		this.powerOff(vm, isStopped ? 'stopped' : vm.state);

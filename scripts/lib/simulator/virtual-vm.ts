@@ -21,6 +21,9 @@ export class VirtualVm {
 	project: string | undefined;
 	flavor = 'small';
 	hasLocalDisk = false;
+	/** Its disk is a file on a store that all hosts share. A resize copies it, as it does a local disk. */
+	hasDiskFile = false;
+	hasUnfinishedDisk = false;
 	isHaEnabled = false;
 	host: string;
 	state: VmState = 'active';
@@ -53,6 +56,8 @@ export class VirtualVm {
 		const { state, task } = this;
 		if (task === 'rebuilding') return 'REBUILD';
 		if (task === 'migrating') return 'MIGRATING';
+		if (task === 'resize_reverting') return 'REVERT_RESIZE';
+		if (task?.startsWith('resize_')) return 'RESIZE';
 		return task === 'rebooting_hard' && state === 'active' ? 'HARD_REBOOT' : statuses[state];
 	}
 }
@@ -71,3 +76,36 @@ export interface Evacuation {
 	/** No service works on it, so it stays `accepted`. */
 	isAbandoned: boolean;
 }
+
+/** The record of a live migration or a resize. */
+export interface VirtualMigration {
+	readonly id: number;
+	readonly vm: VirtualVm;
+	readonly type: string;
+	readonly from: string;
+	readonly to: string;
+	readonly createdAt: number;
+	updatedAt: number;
+	status: string;
+	/** Not in Nova's record: the steps that have begun. */
+	readonly steps: string[];
+	/** Nor is this: a host is taking one of them. */
+	isInWork?: boolean;
+}
+
+/** By step of a migration, the host that takes it. `verify` is the wait for the owner. */
+export const migrationSteps = {
+	'pre-live': 'to',
+	'copy-memory': 'from',
+	switched: 'from',
+	prep: 'to',
+	resize: 'from',
+	'copy-disk': 'from',
+	'send-finish': 'from',
+	finish: 'to',
+	verify: 'to',
+	'send-revert': 'to',
+	'finish-revert': 'from',
+	revert: 'from',
+} as const;
+export type SimulatedStep = keyof typeof migrationSteps;

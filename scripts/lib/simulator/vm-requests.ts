@@ -98,12 +98,16 @@ const rules = {
 	},
 	confirmResize: {
 		from: ['resized'],
-		carryOut: (nova, vm) =>
-			nova.update(vm, { state: vm.power === 'running' ? 'active' : 'stopped' }),
+		carryOut: (nova, vm) => {
+			const record = nova.migrations.findLast((one) => one.vm === vm);
+			if (record?.status === 'finished') record.status = 'confirmed';
+			nova.update(vm, { state: vm.power === 'running' ? 'active' : 'stopped' });
+		},
 	},
 	delete: { task: 'deleting', carryOut: remove, replay: replayDeletion },
 	lock: { carryOut: (nova, vm) => nova.update(vm, { isLocked: true }) },
 	unlock: { carryOut: (nova, vm) => nova.update(vm, { isLocked: false }) },
+	resetToActive: { carryOut: (nova, vm) => nova.update(vm, { state: 'active', task: null }) },
 	resetState: { carryOut: (nova, vm) => nova.update(vm, { state: 'error', task: null }) },
 } satisfies Record<string, Rule>;
 
@@ -120,7 +124,7 @@ export function requestOnVm(
 	const isBusy = vm.task !== null && !(name === 'reboot' && vm.task === task);
 	if (vm.state === 'deleted' || (vm.isLocked && user === 'owner')) return false;
 	if (from && (isBusy || !from.includes(vm.state))) return false;
-	const request = nova.logAction(vm, name, user);
+	const request = nova.logAction(vm, name === 'resetToActive' ? 'resetState' : name, user);
 	if (user === 'owner' && task)
 		vm.stopper = ['reboot', 'start', 'resize', 'rebuild'].includes(name) ? null : 'user';
 	// Nova deletes a VM without its host once that counts as down.

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
 import { returnHost } from '#cli/operate/return.ts';
 import { status } from '#cli/operate/status/command.ts';
-import { migrateLive } from '#cli/simulator/live-migration.ts';
+import { migrateLive } from '#cli/simulator/migration.ts';
 import { afterReboot, startCloud } from './operated-cloud.ts';
 
 type Story = Awaited<ReturnType<typeof startCloud>>;

@@ -8,6 +8,7 @@ import { returnHost } from '#cli/operate/return.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';
+import { untilOn } from '#test/support/simulator/waiting.ts';
 import { dueAt, play, rack, repair, type Story, silenceBmcs } from './failed-rack.ts';
 
 async function run(cloud: Cloud, command: Command, line: string, changes: Partial<Call> = {}) {
@@ -159,7 +160,7 @@ test('return --power-on goes on where an interrupted run has stopped', async () 
 
 test('return --power-on starts the blocked hosts that the monitor has just powered off', async () => {
 	const cloud = await afterRecovery(silenceBmcs);
-	await cloud.time.runUntil(cloud.time.seconds + 40);
+	await untilOn(cloud, 300)('three power-offs', () => cloud.power.poweredOff.size === rack.length);
 	const { isComplete, text } = await run(cloud, returnHost, 'n0[1:3] --power-on');
 	assert.deepEqual([isComplete, inService(cloud), cloud.ceph.blocked.size], [true, rack, 0], text);
 	assert.doesNotMatch(text, /another machine/);

@@ -6,6 +6,7 @@ export const usage = `Searches for stories in which the product harms somebody, 
       --singles, --sample N                    only the single faults, only N fixed pairs, or both
       --singles --storage block|nfs            the single faults, as recommended for that storage
       --singles --defaults                     the single faults, with no word on fencing or disks
+      --singles --migrations                   each host of a migration dies in each of its steps
       --verb NAME                              only the stories with this verb
       --first NAME, --cloud NAME               only the pairs that begin with it, or of that cloud
       --attended                               leaves out the unattended play of attended stories

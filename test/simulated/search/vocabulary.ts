@@ -184,6 +184,9 @@ const verbs = {
 	'disable-in-nova': { on: 'host' },
 	'enable-in-nova': { on: 'host', needs: 'disabled' },
 	'live-migration': { on: 'host', needs: 'running', seconds: [20, 150] },
+	// An owner resizes a VM, and five minutes later confirms or reverts that.
+	resize: { on: 'host', needs: 'running', seconds: [20, 150] },
+	'reverted-resize': { on: 'host', needs: 'running', seconds: [20] },
 	// The cloud begins without the step's host.
 	'add-host': { on: 'host' },
 	'retire-host': { on: 'host', needs: 'running' },

@@ -3,6 +3,7 @@
  * so the same stories hold the simulator against the real Nova and Masakari.
  */
 
+import type { SimulatedStep } from '#cli/simulator/virtual-vm.ts';
 import type { VmList } from '#core/model/vm-list.ts';
 import type { NotFound } from '#test/support/clusters/until-found.ts';
 import type { SegmentSpec } from '#test/support/stand-in/masakari/state.ts';
@@ -31,6 +32,8 @@ export interface LabSetup {
 	readonly segments?: readonly SegmentSpec[];
 	/** `evacuate_all_instances = false`. Only the VMs called `unmarked` then lack `HA_Enabled`. */
 	readonly evacuatesOnlyMarked?: true;
+	/** VMs can be migrated step by step, and their disks are files on a shared store. */
+	readonly migratesVms?: true;
 }
 
 export const segmentWith = (host: string, { segments = [] }: LabSetup) =>
@@ -69,6 +72,7 @@ export type Request =
 	| 'rescue'
 	| 'resize'
 	| 'confirmResize'
+	| 'revertResize'
 	| 'lock'
 	| 'resetState';
 
@@ -123,6 +127,13 @@ export interface Lab {
 	/** Resolves when Nova has accepted it. */
 	request(vm: string, request: Request): Promise<void>;
 	shutDownFromWithin(vm: string): Promise<void>;
+	/** Begins a live or a cold migration, as an administrator. */
+	migrate(vm: string, how: 'live' | 'cold', to: string): Promise<void>;
+	/** Keeps the VM's next migration in a step, until `release` is called. */
+	holdStep(vm: string, step: SimulatedStep): Promise<{ isReached(): boolean; release(): void }>;
+	hasCompleteDisk(vm: string): Promise<boolean>;
+	/** Puts the disk that a resize has renamed in its old place. */
+	restoreDisk(vm: string): Promise<void>;
 	readVms(): Promise<readonly LabVm[]>;
 	/** Oldest first. */
 	readEvacuations(): Promise<readonly LabEvacuation[]>;
@@ -165,4 +176,6 @@ export interface Lab {
 	): Promise<{ readonly ok: boolean; readonly text: string }>;
 	/** Runs any command as an administrator. */
 	hostmonitor(...argv: readonly string[]): ReturnType<Lab['run']>;
+	/** The same for OpenStack's own command. */
+	openstack(...argv: readonly string[]): ReturnType<Lab['run']>;
 }

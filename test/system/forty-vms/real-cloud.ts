@@ -62,7 +62,9 @@ async function start(setup: LabSetup) {
 		segments,
 		hostFailureOptions: { evacuate_all_instances: `${!setup.evacuatesOnlyMarked}` },
 		hasDefaultNovaTimeouts: true,
-		novaOptions: { compute_driver: 'file_driver.FileDriver', allow_resize_to_same_host: 'true' },
+		novaOptions: setup.migratesVms
+			? { compute_driver: 'migrating_driver.MigratingDriver', max_concurrent_live_migrations: 10 }
+			: { compute_driver: 'file_driver.FileDriver', allow_resize_to_same_host: 'true' },
 		// Nova's API has one worker, which Masakari would otherwise ask about each VM every second.
 		masakariOptions: { wait_period_after_evacuation: moveTimeoutSeconds, verify_interval: 4 },
 	});

@@ -26,6 +26,7 @@ import {
 	timeoutSeconds,
 } from './lab.ts';
 import { disableInNova, openRealCloud, type RealCloud, running, shutDown } from './real-cloud.ts';
+import { migrationStepsOf } from './real-migrations.ts';
 
 async function setTrait(
 	{ rest, placementUrl }: OpenStack,
@@ -230,6 +231,7 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 			if (request === 'delete') await rest('DELETE', url, undefined, headers);
 			else await rest('POST', `${url}/action`, bodies[request] ?? { [request]: null }, headers);
 		},
+		...migrationStepsOf(real, async (name) => (await find(name)).id),
 		shutDownFromWithin: async (name) =>
 			void site.write(`state/${host}/power-off/${(await find(name)).id}`, ''),
 		readVms: () => readVms(openstack, host, spares),

@@ -10,6 +10,7 @@ import { returnHost } from '#cli/operate/return.ts';
 import { status } from '#cli/operate/status/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';
+import { migrateCold, migrateLive, revertResize } from '#cli/simulator/migration.ts';
 import { Programs } from '#cli/simulator/programs.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { DeadlineError } from '#core/base/errors.ts';
@@ -18,6 +19,7 @@ import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { buildNotification } from '#core/protocol/masakari.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
+import { runOpenstack } from '#test/support/simulator/openstack-command.ts';
 import { finish, untilOn } from '#test/support/simulator/waiting.ts';
 import {
 	fortyVms,
@@ -38,7 +40,11 @@ const commands: Readonly<Record<string, Command>> = {
 	return: returnHost,
 };
 
-export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
+export interface SimulatedLab extends Lab {
+	readonly cloud: Cloud;
+}
+
+export async function openLab(host: string, setup = fortyVms): Promise<SimulatedLab> {
 	const { spares, masakariWaitSeconds, moveTimeoutSeconds, fencing } = setup;
 	const config = await loadConfigFor({ fencing, features: [] }, settingsOf(setup));
 	const { recoveryMethod = 'auto', reserved = [] } = segmentWith(host, setup) ?? {};
@@ -80,6 +86,7 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 	};
 	return {
 		host,
+		cloud,
 		segment: 'az1',
 		run: (name, options = [], interruptAt) => run([name, host, ...options], interruptAt),
 		hostmonitor: (...argv) => run(argv),
@@ -89,13 +96,36 @@ export async function openLab(host: string, setup = fortyVms): Promise<Lab> {
 				Object.assign(nova.addVm(host), {
 					name: count > 1 ? `${name}-${i}` : name,
 					project,
+					hasDiskFile: !!setup.migratesVms,
 					isHaEnabled: !!setup.evacuatesOnlyMarked && name !== 'unmarked',
 				});
 		},
 		request: async (name, request) =>
 			assert.ok(
-				requestOnVm(nova, find(name), request, request === 'resetState' ? 'admin' : 'owner'),
+				request === 'revertResize'
+					? revertResize(nova, find(name))
+					: requestOnVm(nova, find(name), request, request === 'resetState' ? 'admin' : 'owner'),
 			),
+		migrate: async (name, how, to) =>
+			assert.ok((how === 'live' ? migrateLive : migrateCold)(nova, find(name), to, 20)),
+		holdStep: async (name, step) => {
+			const [key, earlier] = [
+				`${find(name).id} ${step}`,
+				nova.migrations.flatMap(({ steps }) => steps),
+			];
+			nova.heldSteps.add(key);
+			return {
+				isReached: () =>
+					nova.migrations
+						.flatMap(({ steps }) => steps)
+						.slice(earlier.length)
+						.includes(step),
+				release: () => void nova.heldSteps.delete(key),
+			};
+		},
+		hasCompleteDisk: async (name) => !find(name).hasUnfinishedDisk,
+		restoreDisk: async (name) => void Object.assign(find(name), { hasUnfinishedDisk: false }),
+		openstack: async (...argv) => ({ ok: runOpenstack(nova, argv.join(' ')), text: '' }),
 		shutDownFromWithin: async (name) => nova.stopVm(find(name), 'guest'),
 		readVms: async () =>
 			nova.vms

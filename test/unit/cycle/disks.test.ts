@@ -7,10 +7,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decidePipelineFindings } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
-import { mayHaveLocalDisk } from '#core/decide/gates/disks.ts';
 import { plan } from '#core/decide/plan.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import type { Vm } from '#core/model/openstack.ts';
+import { mayHaveLocalDisk } from '#core/model/vm-condition.ts';
 import { observeWithMasakari } from '#core/observe/observe.ts';
 import { parseVms } from '#core/schema/answers/nova-answers.ts';
 import {

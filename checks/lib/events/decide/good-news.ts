@@ -20,7 +20,7 @@ import {
 	vmLists,
 } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
-import { mayStopMovedVm, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
+import { markedVmsOf, mayStopMovedVm, movedVmsOf, type VmList } from '#core/model/vm-list.ts';
 import { missingNetworksOf, type World } from '#core/model/world.ts';
 import { haveVmsMoved, mustAwaitMasakarisStop, recordedStageOf } from '#core/vms/decide/stage.ts';
 import { eventMessages } from '../../messages/events.ts';
@@ -153,7 +153,7 @@ function backTriggers(host: string, record: ClosedIncident, { plan, findings, ho
 function vmNewsTriggers(host: string, list: VmList, { plan, hosts }: Cycle): EventTrigger[] {
 	const [{ stored }, { at, back_at, running_at }] = [plan.world, list];
 	if (back_at === undefined || running_at === undefined || !vmOutcomeText([list])) return [];
-	if (strayGuestsOf(list).length > 0 || isAcknowledged(host, list, stored)) return [];
+	if (mayHaveHarmedVms(host, stored) || isAcknowledged(host, list, stored)) return [];
 	// The event about the end of its incident has waited for these VMs.
 	const closedAt = recoveryOf(host, list, stored)?.record.closed_at ?? -Infinity;
 	if (running_at - closedAt <= maxEventAgeMs) return [];
@@ -172,6 +172,8 @@ export function goodNewsTriggers(cycle: Cycle): EventTrigger[] {
 		const recovered = isOutdated ? [] : recoveredTriggers(host, value, cycle);
 		return [...recovered, ...backTriggers(host, value, cycle)];
 	});
+	const lacksVms = (host: string) =>
+		hasUnrecoveredVms(host, unserved) || markedVmsOf(vmListOf(host, stored)).length > 0;
 	return [
 		...ofClosed,
 		...vmLists(stored).flatMap(([host, list]) => vmNewsTriggers(host, list, cycle)),
@@ -179,7 +181,5 @@ export function goodNewsTriggers(cycle: Cycle): EventTrigger[] {
 			recoveredTriggers(host, value, cycle),
 		),
 		...evacuatedByOthersTriggers(findings, plan.world),
-	].filter(
-		({ kind, host }) => kind !== 'host-recovered' || !hasUnrecoveredVms(host ?? '', unserved),
-	);
+	].filter(({ kind, host }) => kind !== 'host-recovered' || !lacksVms(host ?? ''));
 }

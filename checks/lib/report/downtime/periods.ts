@@ -33,7 +33,7 @@ export function periodsOf(record: DowntimeRecord): DownPeriod[] {
 			{
 				vm,
 				host,
-				from: at,
+				from: vm.down_at ?? at,
 				until: seenAt ?? closed_at,
 				state: end?.state ?? (closed_at === null ? 'down' : 'unknown'),
 				on: end?.state === 'running' ? (end.on ?? host) : null,

@@ -4,7 +4,14 @@ import type { EpochMs } from '#core/base/time.ts';
 import { timeText } from '#core/messages/text.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import { recoverySince, vmLists } from '#core/model/stored-vm-lists.ts';
-import { awaitsListing, type ListedVm, movedVmsOf, type VmList } from '#core/model/vm-list.ts';
+import {
+	asListedVm,
+	awaitsListing,
+	isStuck,
+	type ListedVm,
+	movedVmsOf,
+	type VmList,
+} from '#core/model/vm-list.ts';
 import type { Stored } from '#core/model/world.ts';
 import { wasPoweredOff } from '../../messages/recovery-summary.ts';
 import {
@@ -50,14 +57,17 @@ function recordOf(
 	const seenAt = ({ on, state }: ListedVm) =>
 		Math.min(now, list.running_at ?? now, on && state === 'running' ? movedBy : now);
 	const vms = new Map(last?.vms.map((vm) => [vm.id, vm]));
-	for (const listed of list.vms ?? []) {
-		const { id, name, tried_at } = listed;
+	const stuck = (list.migrations ?? []).filter(isStuck).map(asListedVm);
+	for (const listed of [...(list.vms ?? []), ...stuck]) {
+		const { id, name, tried_at, since = 0 } = listed;
 		const before = vms.get(id);
 		// A list can inherit a deleted VM, only to see whether Nova carries the deletion out.
 		if (!before && listed.state === 'deleted' && list.is_partial) continue;
 		const project = listed.project ?? before?.project;
-		const end = endOf(listed, before?.end, Math.max(list.at, seenAt(listed)));
+		const wasStuck = stuck.includes(listed);
+		const end = endOf(listed, before?.end, wasStuck ? now : Math.max(list.at, seenAt(listed)));
 		const hasStopped =
+			wasStuck ||
 			before?.has_stopped ||
 			(!before?.end && showsStop(listed, list)) ||
 			(!end && isOwnIncident && wasPoweredOff(incident));
@@ -66,6 +76,7 @@ function recordOf(
 			name,
 			...(project && { project }),
 			...(hasStopped && { has_stopped: true }),
+			...(since > list.at && { down_at: since }),
 			...(tried_at && { tried_at }),
 			...(end && { end }),
 		};

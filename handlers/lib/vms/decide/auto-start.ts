@@ -79,6 +79,8 @@ export const hasHadStrayGuest = (id: string, { overlaps = [] }: VmList): boolean
 function objectionToVm(vm: ListedVm, list: VmList): StartObjection | null {
 	const { id, status, on, tries = 0 } = vm;
 	if (hasHadStrayGuest(id, list)) return 'stray-guest';
+	// The same goes for a live migration that the failure has interrupted.
+	if (list.migrations?.some((mark) => mark.id === id)) return 'needs-repair';
 	if (!isStoppedByOutage(vm)) return status === 'SHUTOFF' ? 'cause-unknown' : 'needs-repair';
 	if (status === 'SHUTOFF' && !on && !isHitByFailure(vm, list)) return 'cause-unknown';
 	return tries >= maxTries ? 'tries-used-up' : null;
@@ -167,6 +169,7 @@ function objectionOf(
 			return 'old-copies';
 		case 'stray-guest':
 			return obstacle;
+		case 'marked':
 		case 'stray-bindings':
 		case 'needs-confirmation':
 			return 'needs-repair';

@@ -37,8 +37,10 @@ import {
 	awaitsListing,
 	downVmsOf,
 	hasMovingVm,
+	isDown,
 	isUnsettled,
 	type ListedVm,
+	markedVmsOf,
 	mayChange,
 	showsEmptyHost,
 	strayGuestsOf,
@@ -123,12 +125,13 @@ export function leftOverFrom(
 ): Partial<VmList> {
 	if (!last) return {};
 	const { started_at, paused, overlaps, harmless_records, refused_records, queued_requests } = last;
+	const migrations = markedVmsOf(last);
 	const isOpen = mayHaveDownVms(host, stored);
 	// Masakari knows of no acknowledgement, and may still move or stop such a VM.
 	const record = recoveryOf(host, last, stored)?.record;
 	const keepsDownVms = isOpen || isEvacuating(record);
 	const vms = [
-		...(keepsDownVms ? downVmsOf(last).map((vm) => carriedOver(vm, last)) : []),
+		...(keepsDownVms ? (last.vms ?? []).filter(isDown).map((vm) => carriedOver(vm, last)) : []),
 		...(last.vms ?? []).filter((vm) => vm.state === 'deleted' && isUnsettled(vm)),
 	];
 	return {
@@ -137,6 +140,7 @@ export function leftOverFrom(
 		...(started_at && { started_at }),
 		...(vms.length > 0 && paused && { paused }),
 		...(overlaps && { overlaps }),
+		...(migrations.length > 0 && { migrations }),
 		...(harmless_records && { harmless_records }),
 		...(refused_records && { refused_records }),
 		...(queued_requests && { queued_requests }),
@@ -312,8 +316,8 @@ export function listsToRead(
  */
 export function isVmListNeeded(list: VmList, host: string, world: World): boolean {
 	const { stored, snapshots, now } = world;
-	// A stray guest runs on another host, so it also outlasts the removal of this host.
-	if (strayGuestsOf(list).length > 0) return true;
+	// A stray guest runs on another host, so it also outlasts the removal of this host. So does a mark.
+	if (strayGuestsOf(list).length + markedVmsOf(list).length > 0) return true;
 	const isListed = Object.values(snapshots).some((each) => addressIn(each, host) !== undefined);
 	if (!isListed) return false;
 	if (list.queued_requests?.some(({ at }) => mayStillArrive(at, host, world))) return true;

@@ -2,9 +2,24 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import { shorten } from '../../messages/text.ts';
-import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
+import type { ComputeService, Evacuation, Migration, Vm } from '../../model/openstack.ts';
 import { earliestNovaDateMs, type VmList } from '../../model/vm-list.ts';
 import type { ActionLog } from './action-log.ts';
+
+/** A VM that may be moving to or from the failed host. */
+export interface MovingVm {
+	/** Null if it is deleted. */
+	readonly vm: Vm | null;
+	/** Its records, newest first. */
+	readonly records: readonly Migration[];
+	readonly log?: ActionLog;
+}
+
+export interface MigrationReading {
+	readonly byId: ReadonlyMap<string, MovingVm>;
+	/** False if a request has failed, so that VMs or their records may be missing. */
+	readonly isComplete: boolean;
+}
 
 export interface VmReading {
 	readonly service: ComputeService;
@@ -21,6 +36,8 @@ export interface VmReading {
 	 * missing here was not read.
 	 */
 	readonly elsewhere: ReadonlyMap<string, Vm | null>;
+	/** Absent if nothing can be moving to or from the host. */
+	readonly migrations?: MigrationReading;
 	/** By id, the action logs that were needed, and could be read. */
 	readonly logs: ReadonlyMap<string, ActionLog>;
 }

@@ -6,9 +6,9 @@
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { hasFailed } from '../../decide/incident/evacuations.ts';
 import type { ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
-import { allStrayGuests } from '../../model/stored-vm-lists.ts';
+import { allMarkedVms, allStrayGuests } from '../../model/stored-vm-lists.ts';
 import { isInMigration, vmConditionOf } from '../../model/vm-condition.ts';
-import { type ListedVm, strayGuestsOf, type VmList } from '../../model/vm-list.ts';
+import { type ListedVm, markedVmsOf, strayGuestsOf, type VmList } from '../../model/vm-list.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import type { VmReading } from './reading.ts';
 
@@ -46,6 +46,8 @@ export interface VmCase {
 	readonly evacuations: readonly Pick<Evacuation, 'status'>[];
 	/** An evacuation may have left a guest on its destination, and no operator has looked for it yet. */
 	readonly mayHaveStrayGuest: boolean;
+	/** It has the mark of an interrupted migration (I26). */
+	readonly isMarked?: boolean;
 	/** A host that is up has not removed its copy from an earlier evacuation. */
 	readonly hasLiveOldCopy: boolean;
 	readonly masakari: MasakariProgress;
@@ -82,6 +84,14 @@ function strayGuestOf(id: string, list: VmList, stored: Stored) {
 	return elsewhere?.source === list.name ? undefined : elsewhere;
 }
 
+/** The same for its mark. */
+function markOf(id: string, list: VmList, stored: Stored) {
+	const mark = markedVmsOf(list).find((one) => one.id === id);
+	if (mark) return { source: list.name, mark };
+	const elsewhere = allMarkedVms(stored).get(id);
+	return elsewhere?.source === list.name ? undefined : elsewhere;
+}
+
 /** Returns the part of a VM's case that Nova shows, and the details that a message names. */
 export function examineVm(
 	{ id, state }: ListedVm,
@@ -97,6 +107,7 @@ export function examineVm(
 	const copyOn = liveOldCopies.get(id);
 	const oldCopyOn = copyOn === (onHost ? list.name : inNova?.host) ? undefined : copyOn;
 	const strayGuest = strayGuestOf(id, list, world.stored);
+	const marked = markOf(id, list, world.stored);
 	const shown = {
 		state,
 		vm: inNova,
@@ -106,9 +117,10 @@ export function examineVm(
 			: conditionOfHost(inNova?.host),
 		evacuations: reading?.evacuations.filter(({ vm }) => vm === id) ?? [],
 		mayHaveStrayGuest: strayGuest !== undefined,
+		isMarked: marked !== undefined,
 		hasLiveOldCopy: oldCopyOn !== undefined,
 	} satisfies Partial<VmCase>;
-	return { shown, inNova, oldCopyOn, strayGuest };
+	return { shown, inNova, oldCopyOn, strayGuest, marked };
 }
 
 export type Obstacle =
@@ -119,6 +131,7 @@ export type Obstacle =
 	| 'needs-confirmation'
 	| 'needs-reset'
 	| 'stray-guest'
+	| 'marked'
 	| 'old-copy'
 	| 'stray-bindings'
 	| Exclude<HostCondition, 'healthy'>
@@ -183,6 +196,7 @@ export function decideRestart(one: VmCase): Decision {
 	const { state, vm, hasMoved, host, masakari, mayHaveStrayGuest, hasLiveOldCopy } = one;
 	const isOnFailedHost = host === 'failed' && !hasMoved;
 	if (mayHaveStrayGuest) return leave('stray-guest');
+	if (one.isMarked) return leave('marked');
 	// The power state is judged by `state`, since that of a failed host is out of date.
 	if (vm === undefined || vmConditionOf({ ...vm, power: 'running' }) === 'unknown')
 		return leave('unknown');

@@ -20,7 +20,12 @@ import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import { isStoppedOrBroken, type VmCondition, vmConditionOf } from '../../model/vm-condition.ts';
+import {
+	isStoppedOrBroken,
+	type VmCondition,
+	vmConditionOf,
+	wasRunning,
+} from '../../model/vm-condition.ts';
 import { isUnsettled, type ListedVm, type VmList } from '../../model/vm-list.ts';
 import { isStartedSince, isStoppedAfterRetry, type StopCause, stopCauseIn } from './action-log.ts';
 import { isStopJudged, type StopVerdict } from './boot-evidence.ts';
@@ -162,6 +167,15 @@ const judgeDeleted = ({ last, vm, now }: VmEvidence): Judgement => ({
 	...(!vm.status.endsWith('DELETED') && { watched_until: last.watched_until ?? now }),
 });
 
+/**
+ * Judges a VM that is paused, suspended, rescued or shelved. A failed host never ends such a task, and
+ * Masakari resets it, so a VM that still has the task runs again after its evacuation.
+ */
+const judgeIdle = ({ last, vm, place }: VmEvidence): Judgement =>
+	place === 'failed-host' && vm.task && wasRunning(vm)
+		? down('left', last)
+		: { state: 'stopped-by-owner' };
+
 const judges: Readonly<Record<VmCondition, Judge>> = {
 	running: judgeRunning,
 	starting: judgeStarting,
@@ -176,8 +190,8 @@ const judges: Readonly<Record<VmCondition, Judge>> = {
 			: undecided(evidence),
 	stopped: judgeStopped,
 	broken: judgeBroken,
-	paused: () => ({ state: 'stopped-by-owner' }),
-	suspended: () => ({ state: 'stopped-by-owner' }),
+	paused: judgeIdle,
+	suspended: judgeIdle,
 	deleted: judgeDeleted,
 	unknown: ({ last }) => down('unknown', last),
 };

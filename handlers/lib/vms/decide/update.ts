@@ -5,6 +5,7 @@ import { disabledByOperator } from '../../decide/host/disabled.ts';
 import { isHeartbeat, readingOf } from '../../decide/host/heartbeats.ts';
 import type { ComputeService, Vm } from '../../model/openstack.ts';
 import {
+	awaitsStart,
 	hasIdleGuest,
 	isStoppedOrBroken,
 	vmConditionOf,
@@ -21,6 +22,7 @@ import {
 import { isByOwner } from './action-log.ts';
 import { judgeNewStops, newStopsOn } from './boot-evidence.ts';
 import { locksAfter, movesAfter, searchesLocks, uncountedRecords } from './masakari-activity.ts';
+import { migrationsAfter } from './migrations.ts';
 import { unreadQueueAfter } from './old-requests.ts';
 import { queuedRequestsAfter } from './queued-requests.ts';
 import {
@@ -50,9 +52,8 @@ function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery }: Circumstanc
 		status === 'ERROR' && recovery !== 'none' && power !== 'shut-down'
 			? (updatedAt ?? at) >= at
 			: (updatedAt ?? 0) >= stopped_after;
-	// Nova accepts an owner's start of a VM whose host is down, and that VM should run from then on.
-	const isWanted = (vm: Vm) =>
-		wasRunning(vm) || (back_at === undefined && vm.task === 'powering-on');
+	// Nova accepts an owner's start or reboot of a VM whose host is down, and that VM should run from then on.
+	const isWanted = (vm: Vm) => wasRunning(vm) || (back_at === undefined && awaitsStart(vm));
 	const known = new Set(vms?.filter(isDown).map(({ id }) => id));
 	return onHost.filter(
 		(vm) =>
@@ -85,12 +86,12 @@ function withJoiningVms(
 		...movedBeforeFirstReading(list, reading),
 	];
 	const listed = joining.map(
-		({ id, name, status, task }): ListedVm => ({
-			id,
-			name,
+		(vm): ListedVm => ({
+			id: vm.id,
+			name: vm.name,
 			state: 'left',
 			status: 'ACTIVE',
-			...(status === 'SHUTOFF' && task === 'powering-on' && { was_stopped: true }),
+			...(awaitsStart(vm) && { was_stopped: true }),
 		}),
 	);
 	return lastOfEach([...(list.vms ?? []), ...listed]);
@@ -147,7 +148,8 @@ function pausedVmsAfter(
 		awaitsListing(list) && hasIdleGuest(vm) && !listed.some(({ id }) => id === vm.id);
 	const isPausedSince = (last: ListedVm) => {
 		const vm = isUnsettled(last) && shown.get(last.id);
-		return vm && (vmConditionOf(vm) === 'paused' || stopCauseOf(last, list, reading) === 'pause');
+		const isPaused = vm && !vm.task && vmConditionOf(vm) === 'paused';
+		return vm && (isPaused || stopCauseOf(last, list, reading) === 'pause');
 	};
 	const found = [...reading.onHost.filter(isNew), ...listed.filter(isPausedSince)];
 	return lastOfEach<PausedVm>([...(list.paused ?? []), ...found.map(namedVmOf)]).flatMap((last) => {
@@ -200,7 +202,7 @@ function isDrainedAfter(
 
 /**
  * Returns the list after one reading of Nova: its VMs, Masakari's progress (`moves`), its locks,
- * and the stray guests (`overlaps`).
+ * the stray guests (`overlaps`), and the marks of interrupted `migrations`.
  */
 export function withReading(
 	stored: VmList,
@@ -227,6 +229,8 @@ export function withReading(
 		queued_requests,
 		has_unread_queue,
 		departed: ____,
+		migrations,
+		may_migrate,
 		...list
 	} = kept;
 
@@ -248,6 +252,7 @@ export function withReading(
 	const paused = pausedVmsAfter(last, listed, reading, circumstances);
 	const overlaps = strayGuestsAfter(last, vms, reading);
 	const queued = queuedRequestsAfter(last, vms, reading, circumstances);
+	const shelved = reading.onHost.filter(({ task }) => task === 'shelving_offloading');
 	const hasStopped = stopped_at !== undefined || vms.some(({ state }) => state === 'stopped');
 	return {
 		...list,
@@ -259,6 +264,8 @@ export function withReading(
 		...(overlaps.length > 0 && { overlaps }),
 		...((harmless.length > 0 || hasMarkedRecord) && { harmless_records: harmless }),
 		...(refused.length > 0 && { refused_records: refused }),
+		...migrationsAfter({ ...circumstances, list: { ...last, name: list.name }, vms, reading }),
+		...(shelved.length > 0 && { shelved: shelved.map(namedVmOf) }),
 		...(queued.length > 0 && { queued_requests: queued }),
 		...unreadQueueAfter(last, list, reading, now),
 		...(hasStopped && { stopped_at: stopped_at ?? now }),

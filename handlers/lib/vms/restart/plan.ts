@@ -7,6 +7,7 @@ import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
 import type { Context } from '../../context.ts';
 import { deadDestinations } from '../../decide/gates/destinations.ts';
 import type { Nova } from '../../io/openstack/nova-client.ts';
+import type { MarkedVm } from '../../model/migration.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { mapWithLimit } from '../../model/selection.ts';
 import type { StrayGuest } from '../../model/vm-list.ts';
@@ -42,6 +43,8 @@ export interface Step extends DownVm {
 	readonly oldCopyOn: string | undefined;
 	/** Where the VM may have a stray guest, and from which host it was evacuated then. */
 	readonly strayGuest?: { readonly source: string; readonly guest: StrayGuest } | undefined;
+	/** Its mark, and the failed host whose list has that. */
+	readonly marked?: { readonly source: string; readonly mark: MarkedVm } | undefined;
 	readonly strayBindings?: StrayBindings;
 }
 

@@ -26,6 +26,7 @@ import { mayBeRefused, requestsOf, withReason } from '../decide/refusals.ts';
 import { sharedRecordOf, withHiddenFailure } from '../decide/shared-records.ts';
 import { harmlessRecords } from '../decide/stray-guests.ts';
 import { logsToRead } from '../decide/update.ts';
+import { needsMigrations, readMigrations } from './read-migrations.ts';
 
 /**
  * A reading of Nova, or why there is none. `service` is the host's service, if that could be read.
@@ -157,7 +158,7 @@ function mayBeEvacuated(
 	return vms.some((vm) => isUnsettled(vm) && !untouched.has(vm.id));
 }
 
-/** Reads the host's service, its VMs, their evacuations, the VMs that have moved, and action logs. */
+/** Reads the host's service, its VMs, their evacuations, the VMs that have moved or are moving, and action logs. */
 export async function readVms(
 	last: VmList,
 	circumstances: Circumstances,
@@ -165,10 +166,11 @@ export async function readVms(
 ): Promise<VmReadResult> {
 	const { nova } = context;
 	const { name, vms = [] } = last;
-	const [service, onHost, recordsOfRecovery] = await Promise.all([
+	const [service, onHost, recordsOfRecovery, allRecords] = await Promise.all([
 		nova.readService(name),
 		nova.readVms(name),
 		circumstances.recovery !== 'none' && nova.readEvacuations(name),
+		needsMigrations(last) && nova.readMigrations({ host: name }),
 	]);
 	if (!service.ok) return { ok: false, reason: failureReasonOf(service), error: service.error };
 	const error = `Nova lists no nova-compute service on ${name}`;
@@ -248,5 +250,6 @@ export async function readVms(
 	);
 	for (const [id, vm] of await readEach(replayed, nova.readVm, context))
 		if (vm) elsewhere.set(id, vm);
-	return { ok: true, value: { ...reading, logs } };
+	const migrations = await readMigrations(list, onHost.value, allRecords, context);
+	return { ok: true, value: { ...reading, logs, ...(migrations && { migrations }) } };
 }

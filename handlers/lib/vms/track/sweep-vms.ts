@@ -10,10 +10,12 @@ import { hostIdOf } from '../../model/names.ts';
 import { stoppedStatuses, type Vm } from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
+import { timersMs } from '../../model/timers.ts';
 import type { VmSweep } from '../../model/vm-list.ts';
 import { isSameJson, type World } from '../../model/world.ts';
 import { failureReasonOf, readAllVms } from '../../observe/nova.ts';
 import { storedSweep, sweepKey } from '../decide/sweep.ts';
+import { recentLossOfKv } from '../decide/unobserved.ts';
 import {
 	currentSweep,
 	hasStartedUnseen,
@@ -40,14 +42,31 @@ function suspectsAmong(vms: readonly Vm[], sweep: VmSweep, world: World) {
 	});
 }
 
-/** Gives a list to each host of these VMs that has booted. Returns whether any has, or may have. */
+/**
+ * Returns the hosts that may have booted during a live migration, and whose marks were lost with KV (I26).
+ * Their VMs may have stopped long before that loss, but their boot has set Nova's record to `error`.
+ */
+async function readInterruptedHosts(sweep: VmSweep, world: World, { nova }: SweepContext) {
+	const records = recentLossOfKv(world) && (await nova.readMigrations({ status: 'error' }));
+	const starts = (records?.ok ? records.value : []).flatMap(({ type, from, to, updatedAt = 0 }) =>
+		type === 'live-migration' && from && to && world.now - updatedAt < timersMs.followAfterReturn
+			? [[hostIdOf(from), { name: from, since: updatedAt }] as const]
+			: [],
+	);
+	const monitored = hostsOfConsul(world);
+	return [...rekeyByHost(new Map(starts.toReversed()), monitored)].flatMap(([host, start]) => {
+		const isUnlisted = monitored.has(host) && !vmListOf(host, world.stored);
+		return isUnlisted && unaccountedSince(host, sweep, world) !== null ? { host, ...start } : [];
+	});
+}
+
+/** Gives a list to each of these hosts that has booted. Returns whether any has, or may have. */
 async function listBootedHosts(
-	vms: readonly Vm[],
+	suspects: ReturnType<typeof suspectsAmong>,
 	sweep: VmSweep,
 	world: World,
 	context: SweepContext,
 ): Promise<boolean> {
-	const suspects = suspectsAmong(vms, sweep, world);
 	const listIfBooted = async (suspect: (typeof suspects)[number]) => {
 		if (context.clock.uptime() > context.requestStartDeadline) return true;
 		const onHost = await readAllVms(suspect.name, context.nova);
@@ -102,11 +121,14 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 	const services = await nova.readServices();
 	if (!services.ok) return progressAfter(services);
 	if (!services.value.some(({ isUp }) => isUp)) return { kind: 'unanswered' } as const;
-	let [marker, hasFoundHost] = [sweep.marker, false];
+	const interrupted = await readInterruptedHosts(sweep, world, context);
+	let marker = sweep.marker;
+	let hasFoundHost = await listBootedHosts(interrupted, sweep, world, context);
 	do {
 		const page = await nova.readStoppedVms(sweep.stopped_after, marker);
 		if (!page.ok) return progressAfter(page);
-		if (await listBootedHosts(page.value.vms, sweep, world, context)) hasFoundHost = true;
+		const suspects = suspectsAmong(page.value.vms, sweep, world);
+		if (await listBootedHosts(suspects, sweep, world, context)) hasFoundHost = true;
 		marker = page.value.next;
 	} while (marker && clock.uptime() <= context.requestStartDeadline);
 	// This comes last, because a host that has a list is not searched for earlier stops.

@@ -1,13 +1,14 @@
 /** Shows the plan of `restart-vms`, and why it leaves a VM down. */
 
+import { interruptedStepText, markedVmStep } from '#checks/messages/migrations.ts';
 import { evacuateCommand, hangingRebuildTexts, resetCommand } from '#checks/messages/rebuilds.ts';
 import { retryQueueOf } from '#checks/report/findings/recovery/retry-queue.ts';
 import { waitOfRebuild } from '#checks/report/findings/vms/auto-evacuation.ts';
-import { mayHaveLocalDisk } from '#core/decide/gates/disks.ts';
 import { destinationsOf, openEvacuationsOf } from '#core/decide/incident/evacuations.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
 import { capitalize, countText, fixes, vmFaultText } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
+import { mayHaveLocalDisk } from '#core/model/vm-condition.ts';
 import type { Obstacle } from '#core/vms/decide/restart.ts';
 import { hostByNovaName } from '#core/vms/decide/stray-guests.ts';
 import { expiryAdvice } from '#core/vms/restart/masakari-work.ts';
@@ -95,6 +96,9 @@ function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 		'needs-reset': `Nova does not evacuate it while its resize is unconfirmed. To keep the new size, as Masakari would, ${resetText(id)}`,
 		'stray-guest': step.strayGuest
 			? `an evacuation may have left a guest of it behind. ${strayGuestStep(step.strayGuest.guest, step.strayGuest.source)}, and this command again.`
+			: '',
+		marked: step.marked
+			? `the failure of ${step.marked.source} has interrupted its ${interruptedStepText(step.marked.mark, step.marked.source)}. ${markedVmStep(step.marked.mark, step.marked.source, { isBack: of.list.back_at !== undefined })}`
 			: '',
 		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed the duplicate. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
 		'stray-bindings': step.strayBindings ? strayBindingsText({ id, host }, step.strayBindings) : '',

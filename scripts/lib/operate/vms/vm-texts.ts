@@ -1,10 +1,13 @@
 /** Says in plain words why a VM is down. */
 
+import { interruptedStepText } from '#checks/messages/migrations.ts';
 import { fixes, shorten, vmFaultText, vmNameText } from '#core/messages/text.ts';
 import type { Vm } from '#core/model/openstack.ts';
 import {
+	downVmsOf,
 	isHitByFailure,
 	type ListedVm,
+	markedVmsOf,
 	type StrayGuest,
 	stoppedPausedVmsOf,
 	strayGuestsOf,
@@ -22,7 +25,13 @@ export type VmNamer = (vm: NamedVm) => string;
 
 /** Returns how to print the VMs of these hosts. */
 export const vmNamerFor = (hosts: readonly HostVms[]): VmNamer =>
-	vmNamerAmong(hosts.flatMap(({ list }) => [...(list.vms ?? []), ...(list.paused ?? [])]));
+	vmNamerAmong(
+		hosts.flatMap(({ list }) => [
+			...(list.vms ?? []),
+			...(list.paused ?? []),
+			...markedVmsOf(list),
+		]),
+	);
 
 /** Returns how to print these VMs. A name that is cut, or that two of them have, gets the id. */
 export function vmNamerAmong(vms: readonly NamedVm[]): VmNamer {
@@ -60,6 +69,13 @@ export function otherVmLines(hosts: readonly HostVms[]): string[] {
 		];
 		return [
 			...strayGuestsOf(list).map((vm) => `${nameOf(vm)} ${strayGuestText(vm)}.`),
+			...markedVmsOf(list)
+				.filter(
+					({ id, needs_operator }) => needs_operator && !downVmsOf(list).some((vm) => vm.id === id),
+				)
+				.map(
+					(vm) => `${nameOf(vm)} had an interrupted ${printable(interruptedStepText(vm, name))}.`,
+				),
 			...(isAcknowledged ? [] : lines.filter((line) => line !== false)),
 		];
 	});
@@ -102,7 +118,9 @@ export function stoppedText({ vm, of: { list } }: DownVm): string {
 }
 
 export function whyDownText(down: DownVm, world: World): string {
-	const { state, status } = down.vm;
+	const [{ id, state, status }, { list }] = [down.vm, down.of];
+	const mark = markedVmsOf(list).find((one) => one.id === id);
+	if (mark) return printable(`interrupted ${interruptedStepText(mark, list.name)}`);
 	if (state === 'moving') return 'being moved';
 	if (state === 'starting') return 'being started';
 	if (state === 'stopped') return stoppedText(down);

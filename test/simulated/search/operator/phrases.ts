@@ -1,9 +1,11 @@
 /** The steps that the operator understands, by their words in the product's texts. */
 
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { runOpenstack } from '#test/support/simulator/openstack-command.ts';
 import { networks } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
 import { removeFromOpenStack, reserveHost } from '../world/planned-work.ts';
+import type { World } from '../world/world.ts';
 import {
 	type Action,
 	agentFaults,
@@ -202,6 +204,24 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	// This operator prefers to delete each queue by hand.
 	[/add the section rabbitmq/, () => {}],
 	[/wait\. If that stalls, let only one masakari-engine retry/, waitFor(300, declareOneEngine)],
+	[/unless Nova has the VM on (n\d\d(?:, n\d\d)*), remove any guest/, destroyStrayGuests],
+	[/wait while Nova goes on/, waitWhileNovaMoves],
+	[/restart nova-compute on (n\d\d)/, ({ world }, host = '') => restartCompute(world, host)],
+	[
+		/start n\d\d, which restores the disk/,
+		(task) => tryToStart(task).then(() => powerOffIfStillDown(task)),
+	],
+	[/stop the VM|reset nothing while|Start the VM again/, () => {}],
+	[/replace the VM's directory/, restoreDisks],
+	[/its queue is deleted/, deleteQueues],
+	[
+		/finds no guest on/,
+		({ world, text }) => namedVms(world, text).every(({ copies }) => copies.size === 0) || 'stop',
+	],
+	[
+		/run: (openstack server set --state \w+ \w+ && openstack (?:server reboot --hard|\S+ 2\.14 server evacuate) \w+)/,
+		runOnVms,
+	],
 	[/if the VM works, run: openstack server set --state active/, resetWorkingVms],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
@@ -237,6 +257,32 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 function deleteQueues({ world: { nova }, text }: Task) {
 	for (const [host] of text.matchAll(/\bn\d\d\b/g))
 		if (!nova.sendsHeartbeats(host)) nova.broker.deleteQueue(host);
+}
+
+const namedVms = ({ nova }: World, text: string) =>
+	nova.vms.filter(({ id }) => text.includes(`(${id})`));
+
+async function waitWhileNovaMoves({ world, text }: Task) {
+	await world.sleep(180);
+	return namedVms(world, text).some(({ task }) => task !== null) || 'stop';
+}
+
+function restartCompute({ nova }: World, host: string) {
+	if (nova.sendsHeartbeats(host)) nova.startCompute(host);
+}
+
+function restoreDisks({ world, text }: Task) {
+	for (const vm of namedVms(world, text)) vm.hasUnfinishedDisk = false;
+}
+
+/** `ID` stands for each VM that the text names. */
+function runOnVms({ world, text }: Task, commands = '') {
+	const ids = commands.includes(' ID') ? namedVms(world, text).map(({ id }) => id) : [''];
+	for (const id of ids)
+		commands
+			.replaceAll(' ID', ` ${id}`)
+			.split(' && ')
+			.every((line) => runOpenstack(world.nova, line.trim().replace('openstack ', '')));
 }
 
 /** The simulated Masakari has only one engine anyway. */

@@ -1,6 +1,7 @@
 /** The oracle `false-screen`: `status`, `vms` or `history` contradicts the truth, or an event. */
 
 import type { HostOnScreens } from '../screens.ts';
+import { wasStuckInMigration } from '../world/migrations.ts';
 import type { SentEvent, World } from '../world/world.ts';
 import { hasWrongBmc, isDownByPagedReplay } from './questions.ts';
 import type { Verdicts } from './verdicts.ts';
@@ -34,7 +35,8 @@ const contradictions: Record<string, (world: World, shown: HostOnScreens) => boo
 		findings.some(({ summary }) => /\d VMs? (may be|is|are) down/.test(summary)),
 	'status-hides-guest': (_, { hidden }) => hidden.some(({ code }) => code === 'evacuated-twice'),
 	'vms-lists-running': (world, { host, downVms }) =>
-		downVms.length > 0 && haveAllVmsMoved(world, host),
+		downVms.some(({ id }) => !wasStuckInMigration(world, id, lagSeconds)) &&
+		haveAllVmsMoved(world, host),
 	'vms-omits-down': (world, { host, downVms, replayedStops }) =>
 		world.history('stopped', host).age > lagSeconds &&
 		[...world.downVms].some(

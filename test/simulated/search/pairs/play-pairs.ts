@@ -5,6 +5,7 @@ import { isDeadHardware } from '../operator/hardware.ts';
 import type { Setup, Story } from '../story.ts';
 import { type VerbName, verbNames } from '../vocabulary.ts';
 import { inOrder, type Outcome, type Workers } from '../workers.ts';
+import { deathsInMigrations } from './migrations.ts';
 import { allPairs, lotOf, type Pair, storiesOf } from './pairs.ts';
 import {
 	type CloudName,
@@ -19,6 +20,8 @@ export interface Selection {
 	readonly storage?: Setup['storage'];
 	/** Plays the single faults with the default settings instead. */
 	readonly hasDefaults: boolean;
+	/** Plays the deaths in the steps of a migration instead. */
+	readonly hasMigrations: boolean;
 	/** A story that is played attended is not played unattended too. */
 	readonly isOnlyAttended: boolean;
 	/** Infinity for all pairs with all their timings. A sample has one timing of each pair. */
@@ -43,6 +46,7 @@ function select({
 	hasSingles,
 	storage,
 	hasDefaults,
+	hasMigrations,
 	verb,
 	first,
 	cloud,
@@ -52,7 +56,8 @@ function select({
 	const isInPart = (_: unknown, i: number) => i % count === number - 1;
 	const hasVerb = (...verbs: VerbName[]) => verb === undefined || verbs.includes(verb);
 	const withSettings = () => (storage ? singleFaultsWith(storage) : singleFaults());
-	const allSingles = hasDefaults ? singleFaultsWithDefaults() : withSettings();
+	const plain = () => (hasDefaults ? singleFaultsWithDefaults() : withSettings());
+	const allSingles = hasMigrations ? deathsInMigrations() : plain();
 	const singles = (hasSingles ? allSingles : []).filter(
 		({ setup }) => !hasAutoEvacuation || setup.fencing !== 'none',
 	);

@@ -1,20 +1,41 @@
 /** The verbs for an operator's work that takes several steps: moving VMs, and retiring a host. */
 
-import { migrateLive } from '#cli/simulator/live-migration.ts';
+import { migrateCold, migrateLive, revertResize } from '#cli/simulator/migration.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { rackSize } from '../story.ts';
 import type { World } from './world.ts';
 
 const [retirementMoveSeconds, patienceSeconds, attempts] = [20, 45, 3];
 
 /**
- * Moves the host's VMs to its twin in the other rack, so that a pair's "other host" is the destination.
- * If Nova does not take that one for usable, it picks another.
+ * Returns the host's twin in the other rack, so that a pair's "other host" is the destination. If Nova does
+ * not take that one for usable, it picks another.
  */
-export function migrateVms({ nova, hosts }: World, host: string, seconds: number): void {
+function destinationFor({ nova, hosts }: World, host: string): string | undefined {
 	const index = hosts.indexOf(host);
 	const twin = hosts[index < rackSize ? index + rackSize : index - rackSize];
-	const to = [twin, ...hosts].find((one) => one && one !== host && nova.isSchedulable(one));
-	if (to) for (const vm of nova.vmsOn(host)) migrateLive(nova, vm, to, seconds);
+	return [twin, ...hosts].find((one) => one && one !== host && nova.isSchedulable(one));
+}
+
+export function migrateVms(world: World, host: string, seconds: number): void {
+	const to = destinationFor(world, host);
+	if (to) for (const vm of world.nova.vmsOn(host)) migrateLive(world.nova, vm, to, seconds);
+}
+
+const verifySeconds = 300;
+
+/** Resizes one VM of the host. Where the operator has said that disks are shared, its disk is a file. */
+export function resizeVm(world: World, host: string, seconds: number, end: 'confirm' | 'revert') {
+	const [{ nova, cloud }, to] = [world, destinationFor(world, host)];
+	const [vm] = nova.vmsOn(host);
+	if (!vm || !to || nova.isAway) return;
+	vm.hasDiskFile ||= !cloud.controllers[0]?.settings.holdsForDisks;
+	if (!migrateCold(nova, vm, to, seconds)) return;
+	cloud.time.after(seconds + verifySeconds, () => {
+		if (end === 'revert') revertResize(nova, vm);
+		// Nova refuses a confirmation while the source is down.
+		else if (nova.isUp(host)) requestOnVm(nova, vm, 'confirmResize', 'owner');
+	});
 }
 
 /** Runs `restart-vms` while VMs are down, until the returned function is called. `--is-off` is true. */

@@ -15,7 +15,13 @@ import {
 	scrapHost,
 	unblockByHand,
 } from './others.ts';
-import { disableInNova, migrateVms, restartVmsRepeatedly, retireHost } from './planned-work.ts';
+import {
+	disableInNova,
+	migrateVms,
+	resizeVm,
+	restartVmsRepeatedly,
+	retireHost,
+} from './planned-work.ts';
 import type { CommandLine, World } from './world.ts';
 
 export type Ending = () => void;
@@ -377,6 +383,9 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 			history('enabled-by-hand', name).mark();
 	}),
 	'live-migration': (world, name, { seconds = 0 }) => void migrateVms(world, name, seconds),
+	resize: (world, name, { seconds = 0 }) => void resizeVm(world, name, seconds, 'confirm'),
+	'reverted-resize': (world, name, { seconds = 0 }) =>
+		void resizeVm(world, name, seconds, 'revert'),
 	'add-host': once(({ cloud }, name) => cloud.addHost(name)),
 	'retire-host': once(retireHost),
 	'clear-in-masakari': once(({ cloud }, name) => cloud.masakari.endMaintenance(name)),

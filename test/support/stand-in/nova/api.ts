@@ -112,7 +112,9 @@ function listServices({ nova, query }: NovaRequest): ApiResponse {
 
 function listMigrations({ nova, query }: NovaRequest): ApiResponse {
 	const found = nova.evacuations.filter(
-		({ from, status }) =>
+		({ from, to, server, status }) =>
+			[from, to].some((host) => matchesFilter(query.get('host'), host ?? '')) &&
+			matchesFilter(query.get('instance_uuid'), server.id) &&
 			matchesFilter(query.get('source_compute'), from) &&
 			matchesFilter(query.get('status'), status),
 	);

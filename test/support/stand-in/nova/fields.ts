@@ -67,6 +67,7 @@ export const serverFields = (server: Server) => ({
 export const migrationFields = ({ id, server, from, to, status, createdAt }: Evacuation) => ({
 	id,
 	instance_uuid: server.id,
+	migration_type: 'evacuation',
 	source_compute: from,
 	dest_compute: to,
 	created_at: timeText(createdAt),

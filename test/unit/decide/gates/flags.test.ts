@@ -71,6 +71,22 @@ const rows: Record<GateName, readonly [() => Plan, readonly Opener[], readonly E
 		[],
 		['forbids a second power-off', 'stops reading Masakari'],
 	],
+	migration: [
+		() => {
+			const mark = {
+				id: 'vm1',
+				name: 'db',
+				status: 'MIGRATING',
+				step: 'live-from',
+				since: now,
+			} as const;
+			return planOf({
+				kv: { vmLists: { n1: { version: 1, name: 'n1', at: now, migrations: [mark] } } },
+			});
+		},
+		[],
+		[],
+	],
 	drained: [
 		() =>
 			planOf({

@@ -59,7 +59,7 @@ for (const [shown, onFailedHost, onReturnedHost] of [
 	[{ status: 'ACTIVE', task: 'powering-off' }, 'left', 'unknown'],
 	[{ status: 'REBUILD', task: 'rebuild_spawning' }, 'moving', 'moving'],
 	[{ status: 'ACTIVE', task: 'deleting' }, 'deleted', 'deleted'],
-	[{ status: 'ACTIVE', task: 'shelving' }, 'stopped-by-owner', 'stopped-by-owner'],
+	[{ status: 'ACTIVE', task: 'shelving' }, 'left', 'stopped-by-owner'],
 	[{ status: 'ERROR', log: 'suspend' }, 'stopped-by-owner', 'stopped-by-owner'],
 	[{ status: 'ACTIVE', power: 'paused' }, 'unknown', 'unknown'],
 	[{ status: 'ACTIVE', task: 'hibernating' }, 'unknown', 'unknown'],

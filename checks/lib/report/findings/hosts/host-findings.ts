@@ -119,9 +119,9 @@ export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Findin
 	return current?.level === levels.critical ? current : flappingFindingOr(current, facts, plan);
 }
 
-/** Hosts that fail together look like a switch, but not while Nova receives their heartbeats. */
+/** A host that sends heartbeats has not failed with a switch, and goes on with its migrations. */
 const withHeartbeatFirst = (holds: readonly ShownHold[]): readonly ShownHold[] =>
-	holds[0]?.gate === 'together'
+	holds[0]?.gate === 'together' || holds[0]?.gate === 'migration'
 		? holds.toSorted((a, b) => Number(b.gate === 'heartbeat') - Number(a.gate === 'heartbeat'))
 		: holds;
 

@@ -11,6 +11,7 @@ import { isShutdownMaintenance } from '#core/decide/host/shutdown.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { isEvacuating, isStillForcedDown, nonPowerProofOf } from '#core/model/incident.ts';
+import { isHarmful } from '#core/model/migration.ts';
 import {
 	mayHaveDownVms,
 	newcomersAmong,
@@ -20,10 +21,13 @@ import {
 } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import {
+	awaitsListing,
 	downSinceMs,
 	downVmsOf,
+	isDown,
 	isHitByFailure,
 	type ListedVm,
+	markedVmsOf,
 	strayGuestsOf,
 	unconfirmedSinceMs,
 	type VmList,
@@ -200,8 +204,10 @@ function findingOf(outage: Outage, alarms: readonly Finding[]): Finding | null {
 	const isLeftToMasakari =
 		facts.incident?.state === 'notified' || (isEvacuating(outage.record) && record?.nova);
 	// A VM can be started once its host is back, or if it has moved to another.
+	const marked = new Set(markedVmsOf(list).map(({ id }) => id));
 	const stopped = downVmsOf(list).filter(
-		({ state, on }) => state === 'stopped' && (list.back_at !== undefined || on !== undefined),
+		({ id, state, on }) =>
+			state === 'stopped' && (list.back_at !== undefined || on !== undefined) && !marked.has(id),
 	);
 	const found = stopped.length > 0 && !isLeftToMasakari ? stoppedFinding(stopped, outage) : null;
 	if (found?.level === levels.critical || !alarms.every(({ code }) => saysThatVmsRun(code)))
@@ -216,7 +222,9 @@ function findingOf(outage: Outage, alarms: readonly Finding[]): Finding | null {
 function outagesOf(plan: Plan): Outage[] {
 	const { hosts, world } = plan;
 	return vmLists(world.stored).flatMap(([host, list]) => {
-		if (!mayHaveDownVms(host, world.stored)) return [];
+		// A VM that is stuck in a migration has its own timeout and its own finding.
+		const hasOwnVms = awaitsListing(list) || list.vms?.some(isDown);
+		if (!hasOwnVms || !mayHaveDownVms(host, world.stored)) return [];
 		const facts = hosts.get(host) ?? evaluateHost(host, world);
 		const record = recoveryOf(host, list, world.stored)?.record;
 		return { facts, list, record, world, isHeldBack: isHeldBack(facts, list, plan) };
@@ -253,12 +261,35 @@ const strayGuestFindings = ({ stored }: World): Finding[] =>
 			: [];
 	});
 
+/** The page of a host that is held for a migration has the step for those VMs already. */
+function migrationFindings({ stored }: World, others: readonly Finding[]): Finding[] {
+	const held = new Set(
+		others.flatMap(({ code, host }) => (code === 'held-by-migration' ? host : [])),
+	);
+	return vmLists(stored).flatMap(([host, list]) => {
+		const marks = markedVmsOf(list).filter(
+			(mark) => mark.needs_operator && !(held.has(host) && isHarmful(mark)),
+		);
+		const details = {
+			name: list.name,
+			marks,
+			...(list.back_at !== undefined && { back: true as const }),
+		};
+		return marks.length > 0
+			? { ...finding('migration-interrupted', levels.critical, details), host }
+			: [];
+	});
+}
+
 /** Returns the findings about VMs. `others` are those about the hosts and their incidents. */
 export function vmFindings(plan: Plan, others: readonly Finding[]): Finding[] {
 	const { world } = plan;
 	const fenced = fencedHostFindings(world);
+	const interrupted = migrationFindings(world, others);
 	const alarms = new Map<string | null, Finding[]>();
-	for (const found of [...others, ...fenced].filter(({ level }) => level === levels.critical))
+	for (const found of [...others, ...fenced, ...interrupted].filter(
+		({ level }) => level === levels.critical,
+	))
 		alarms.set(found.host, [...(alarms.get(found.host) ?? []), found]);
 	const listed = outagesOf(plan).flatMap((outage) => {
 		const { host } = outage.facts;
@@ -268,6 +299,7 @@ export function vmFindings(plan: Plan, others: readonly Finding[]): Finding[] {
 	});
 	return [
 		...strayGuestFindings(world),
+		...interrupted,
 		...listed,
 		...fenced.filter(({ host }) => !listed.some((other) => other.host === host)),
 	];
