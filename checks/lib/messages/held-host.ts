@@ -13,6 +13,8 @@ import { type HeldHost, isHealthy } from './hold-remedies.ts';
 import { remedyFor } from './holds.ts';
 import {
 	briefNetworksText,
+	downVmsText,
+	heardVmsText,
 	localDisksText,
 	lossText,
 	sentences,
@@ -47,8 +49,8 @@ function heldSummary(host: HeldHost, holds: readonly Hold[]): string {
 		return `${name} has left Consul on ${briefNetworksText(Object.keys(only))}: ${vmsText(vms, 'may be cut off')}`;
 	if (only) return `${name} ${lossText(Object.keys(only), host)}`;
 	if (holds.some(({ gate }) => gate === 'heartbeat' || gate === 'alive'))
-		return `${name} is down in Consul: ${vmsText(vms, 'probably still running')}`;
-	return `${name} is unreachable: ${vmsText(vms)}`;
+		return `${name} is down in Consul: ${heardVmsText(host)}`;
+	return `${name} is unreachable: ${downVmsText(host)}`;
 }
 
 /**

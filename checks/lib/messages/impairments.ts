@@ -69,7 +69,7 @@ const backSummaries: Partial<Record<Code, string>> = {
 	'credentials-end': 'No credential for OpenStack expires soon any more',
 	'queues-unseen': "hostmonitor's login in RabbitMQ no longer misses a host's queue",
 	'queues-undeleted': "No deletion of a dead host's queue fails any more",
-	'failure-series': 'Hosts have stopped failing one after the other',
+	'failure-series': 'Fewer hosts are out of service after a failure of the last day',
 	'disk-full': 'No working controller has a full disk or an unwritable cache_dir any more',
 	'configuration-differs': 'The working controllers have the same configuration again',
 	paused: 'The long pause has ended, or was renewed',

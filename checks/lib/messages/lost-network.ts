@@ -34,18 +34,20 @@ export function leftAloneWording(
 			: 'check its link and its Consul agent there.';
 	const disable = `Disable it in Nova, and enable it once repaired. To disable it, run: ${fixes.disableInNova({ names: [name] })}`;
 	const isSpared = sparesVms(networks, situation);
+	const mayGetVms = !isSpared && !situation.isDisabled;
+	const { down = 0, unconfirmed = 0 } = situation.downVms ?? {};
 	return {
 		summary: `${name} ${leftAloneText(networks, 'its', situation)}`,
 		evidence: sentences(
 			unservedVmsText(unservedVms),
 			`It is ${lostNetworksText(ill)}`,
-			!isSpared && 'Nova may send further VMs there while it is enabled',
+			mayGetVms && 'Nova may send further VMs there while it is enabled',
 		),
 		outlook:
-			networkWithoutVms && !ill['storage']
+			networkWithoutVms && !ill['storage'] && down + unconfirmed === 0 && situation.vms !== 0
 				? 'Not evacuating: the VMs still reach their disks, so they stay where they are.'
 				: 'Not evacuating: by your matrix file, the loss of these networks is no reason for that.',
-		next: isSpared ? check : `${check} ${disable}`,
-		details: `If the repair takes time, move the VMs away from ${name}.`,
+		next: mayGetVms ? `${check} ${disable}` : check,
+		details: situation.vms === 0 ? '' : `If the repair takes time, move the VMs away from ${name}.`,
 	};
 }

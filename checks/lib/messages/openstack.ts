@@ -170,7 +170,10 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 					...run('only if it was retired', fixes.forget({ name })),
 					details: `If Masakari should evacuate it instead, run: ${fixes.addToSegment({ name })}`,
 				}
-			: run('unless it belongs in hosts.exclude', fixes.addToSegment({ name }))),
+			: {
+					...run('unless it belongs in hosts.exclude', fixes.addToSegment({ name })),
+					details: 'To choose its failover segment, add --segment NAME.',
+				}),
 	}),
 	'segment-host-server': ({ name, segment }) => ({
 		summary: `${name} of segment ${segment} is not monitored, because it is a Consul server`,

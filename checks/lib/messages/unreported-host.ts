@@ -8,12 +8,12 @@ import { proofTexts } from './evacuations.ts';
 import { heldWording } from './held-host.ts';
 import {
 	diskLossNote,
+	downVmsText,
 	localDisksText,
 	recoverFix,
 	run,
 	seenOffText,
 	sentences,
-	vmsText,
 	type Wording,
 } from './parts.ts';
 
@@ -45,7 +45,7 @@ export function unreportedHostWording(
 	situation: Situation,
 ): Wording {
 	const { name, holds, progress, silent: isBmcUnreachable } = facts;
-	const summary = `${name} has failed, and is not evacuated yet: ${vmsText(situation.vms)}`;
+	const summary = `${name} has failed, and is not evacuated yet: ${downVmsText(situation)}`;
 	const isHeard = holds.slice(1).some(({ gate }) => gate === 'heartbeat');
 	const evidence = sentences(
 		isHeard ? 'It sends heartbeats to Nova again' : progressText(progress),

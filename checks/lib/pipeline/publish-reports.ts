@@ -30,6 +30,7 @@ import { isPatientLockTaken } from '#core/schema/kv/patient-locks.ts';
 import { statusFolder, writerKey } from '#core/schema/kv/report-keys.ts';
 import { versionedParser } from '#core/schema/parse.ts';
 import { isFitterThan } from '#core/vms/decide/follower.ts';
+import type { Finding } from '../model/finding.ts';
 import { withCurrentLists } from '../report/downtime/records.ts';
 import { hostStatusesOf } from './host-status.ts';
 import { recordDowntime } from './record-downtime.ts';
@@ -107,7 +108,12 @@ export interface Publication {
 	isPending: boolean;
 }
 
-async function publish(plan: Plan, context: Context, progress: Publication): Promise<void> {
+async function publish(
+	plan: Plan,
+	context: Context,
+	progress: Publication,
+	findings?: readonly Finding[],
+): Promise<void> {
 	const [{ world }, { kv, clock }] = [plan, context];
 	const held = await holdWriterLock(world, context);
 	if (!held) {
@@ -121,7 +127,7 @@ async function publish(plan: Plan, context: Context, progress: Publication): Pro
 		return () => clock.uptime() < end;
 	};
 
-	const values = hostStatusesOf(plan).map(
+	const values = hostStatusesOf(plan, findings).map(
 		(one) => [statusFolder + escapeForKey(one.host), JSON.stringify(one, null, 2)] as const,
 	);
 	const status = digestOf(values);
@@ -144,13 +150,20 @@ async function publish(plan: Plan, context: Context, progress: Publication): Pro
 	progress.isPending = !hasStatus || !hasDowntime;
 }
 
-/** Never throws, and gives up waiting after a few seconds, so that the next cycle begins on time. */
-export async function publishReports(plan: Plan, context: Context): Promise<Publication> {
+/**
+ * Never throws, and gives up waiting after a few seconds, so that the next cycle begins on time. A caller
+ * that has the plan's `findings` passes them, so that they are not made twice.
+ */
+export async function publishReports(
+	plan: Plan,
+	context: Context,
+	findings?: readonly Finding[],
+): Promise<Publication> {
 	const { clock, log, fenceEndDeadline } = context;
 	const progress: Publication = { isPending: true };
 	const seconds = Math.min(checkLimits.pipeline.reportSeconds, fenceEndDeadline - clock.uptime());
 	if (seconds <= 0) return progress;
-	const work = publish(plan, context, progress).catch((error: unknown) =>
+	const work = publish(plan, context, progress, findings).catch((error: unknown) =>
 		log('warn', 'The keys in status/ and downtime/ were not updated', { reason: messageOf(error) }),
 	);
 	await waitAtMost(seconds * 1000, work, clock);

@@ -3,9 +3,9 @@
 import type { Finding } from '#checks/model/finding.ts';
 import { linkFindings } from '#checks/report/findings/hosts/link-findings.ts';
 import { notifierFaults } from '#checks/report/findings/protection/masakari-findings.ts';
+import { hostReportsOf } from '#checks/report/status/host-report.ts';
 import { decideProtection } from '#checks/report/status/protection.ts';
 import { InputError } from '#core/base/errors.ts';
-import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { type Plan, plan as planOf } from '#core/decide/plan.ts';
 import { countText, escapeBidiControls, timeText } from '#core/messages/text.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
@@ -16,7 +16,7 @@ import type { Arguments, Options } from '../cli/options.ts';
 import { type Output, table, toned } from '../cli/output.ts';
 import { compareNaturally } from '../cli/racks.ts';
 import { jsonText } from '../cli/tables.ts';
-import { healthsOf, powerOf } from './affected.ts';
+import { powerText } from './affected.ts';
 import { observeWithFindings } from './status-observation.ts';
 import { hasLessAccessThanChecks } from './status-output.ts';
 
@@ -71,7 +71,7 @@ function hostTable(rows: readonly HostRow[], { world }: Plan): Output {
 				row.host,
 				...Object.values(row.networks),
 				row.segment ?? noSegment,
-				row.power === 'unknown' ? '?' : row.power,
+				powerText(row),
 				maintenanceText(row),
 				row.reason ? toned('warning', `no: ${row.reason.text} [${row.reason.code}]`) : 'yes',
 			]),
@@ -113,22 +113,17 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const { monitored, reasons } = reasonsByHost(plan, findings, kvPrefix);
 	const known = new Set(reasons.keys());
 	const names = operands.length > 0 ? resolveHosts(operands, known) : [...known];
-	const [networks, links] = [inDisplayOrder(world.settings.networks), linkFindings(plan)];
+	const reportOn = hostReportsOf(plan, linkFindings(plan));
 	const rows = names.sort(compareNaturally).map((host): HostRow => {
-		const facts = plan.hosts.get(host) ?? evaluateHost(host, world);
-		const [healths, power, reason] = [
-			healthsOf(facts, links, plan),
-			powerOf(facts, plan),
-			reasons.get(host),
-		];
+		const [{ facts, networks, power }, reason] = [reportOn(host), reasons.get(host)];
 		return {
 			host,
-			networks: Object.fromEntries(networks.map((name, i) => [name, healths[i] ?? 'unknown'])),
+			networks,
 			segment: (world.masakari?.ok && world.masakari.hosts.get(host)?.segment) || null,
 			is_monitored: monitored.has(host),
 			is_protected: !reason,
 			reason: reason ? { code: reason.code, text: reason.summary } : null,
-			power: power === '?' ? 'unknown' : power,
+			power,
 			maintenance: maintenanceOf(facts),
 		};
 	});

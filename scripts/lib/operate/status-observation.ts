@@ -5,12 +5,41 @@ import {
 	wrongNameFindings,
 } from '#checks/report/findings/protection/coverage.ts';
 import { inModeOfCloud } from '#checks/report/status/what-if.ts';
+import { evaluateHosts } from '#core/decide/host/evaluate.ts';
+import type { World } from '#core/model/world.ts';
 import {
 	checkWarningFindings,
 	criticalCheckFindings,
 	partialBmcFindings,
 } from '../cli/controller-checks.ts';
 import { masakariFindings, type OperatorContext, observeAsCommand } from '../cli/operator.ts';
+
+/** Nova is asked for the VMs of so many hosts. More have lost a switch, and share one finding. */
+const maxListedHosts = 8;
+
+/** Adds the VMs of the hosts that run without a network, which no cycle reads. An operator may have moved them away. */
+async function withVmsOfCutOffHosts<W extends World>(
+	world: W,
+	{ nova }: OperatorContext,
+): Promise<W> {
+	const { services } = world;
+	const cutOff = [...evaluateHosts(world).values()].filter(
+		({ verdict, vector, incident }) =>
+			verdict === 'none' &&
+			!incident &&
+			Object.values(vector).some((health) => health === 'down' || health === 'left'),
+	);
+	if (!nova || !services?.ok || cutOff.length === 0 || cutOff.length > maxListedHosts) return world;
+	const lists = await Promise.all(
+		cutOff.map(async ({ host }) => {
+			// Nova lists no VM of a host whose cell is down, and then lacks its service too.
+			const service = services.byHost.get(host);
+			const vms = service && (await nova.readVms(service.host));
+			return vms?.ok ? [[host, vms] as const] : [];
+		}),
+	);
+	return { ...world, vms: new Map([...lists.flat(), ...(world.vms ?? [])]) };
+}
 
 /**
  * Observes the world, and collects the findings that the plan does not contain: about Masakari,
@@ -35,5 +64,9 @@ export async function observeWithFindings(operator: OperatorContext) {
 		...checkWarningFindings(checks, findings),
 		...partialBmcFindings(world),
 	];
-	return { world: inModeOfCloud(world), checks, findings: [...findings, ...ofChecks] };
+	return {
+		world: inModeOfCloud(await withVmsOfCutOffHosts(world, operator)),
+		checks,
+		findings: [...findings, ...ofChecks],
+	};
 }

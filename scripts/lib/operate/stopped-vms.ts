@@ -1,7 +1,7 @@
 /** Adds to the outages what the records of downtime know: which VMs each has stopped, and the outages that have no other record. */
 
 import type { DowntimeRecord } from '#checks/model/downtime.ts';
-import { periodsOf } from '#checks/report/downtime/periods.ts';
+import { downPeriodsIn, isMomentary, periodsOf } from '#checks/report/downtime/periods.ts';
 import { withCurrentLists } from '#checks/report/downtime/records.ts';
 import { readDowntime } from '#checks/stored-downtime.ts';
 import type { Kv } from '#core/io/consul/kv.ts';
@@ -61,5 +61,11 @@ export function matchDowntime(spans: readonly Span[], downtime: readonly Downtim
 		return overlapping.sort((a, b) => Math.abs(a.at - start) - Math.abs(b.at - start))[0];
 	});
 	const taken = new Set(matched);
-	return { matched, others: downtime.filter((record) => !taken.has(record)) };
+	const others = downtime.filter((record) => !taken.has(record) && mayHaveStoppedVms(record));
+	if (!others.some(isMomentary)) return { matched, others };
+	// A moment's loss is an outage only if it has stopped a VM that was not down already.
+	const beginnings = new Set(downPeriodsIn(downtime).map(({ host, from }) => `${host} ${from}`));
+	const isOutage = (one: DowntimeRecord) =>
+		!isMomentary(one) || beginnings.has(`${one.host} ${one.at}`);
+	return { matched, others: others.filter(isOutage) };
 }

@@ -171,20 +171,26 @@ export class Testbed {
 		text: string,
 		{ at = 0, until = Infinity, state = 'hung', withBmc }: StopOptions = {},
 	): void {
+		if (until < Infinity) this.#expectBoots();
 		this.#inject(names, text, at, (name) => {
 			if (withBmc) this.#silentBmcs.add(name);
 			this.cloud.machine(name).stopFor(state, until - at);
 		});
 	}
 
-	/** The hosts come back without their VMs, as the manual advises for Nova. */
-	crashAndReboot(hosts: readonly string[], until: number): void {
+	/** A host that boots comes back without its VMs, as the manual advises for Nova. */
+	#expectBoots(): void {
 		const { cloud, input } = this;
+		if (!cloud.nova.resumesVms) return;
 		cloud.nova.resumesVms = false;
-		if (input.settings.fencing.mode === 'none') cloud.engine.waitSeconds = this.masakariWaitSeconds;
 		// That check starts the VMs.
 		for (const controller of input.settings.startsVms ? cloud.controllers : [])
 			new Programs(cloud).repeatMasakariCheck(controller);
+	}
+
+	crashAndReboot(hosts: readonly string[], until: number): void {
+		const { cloud, input } = this;
+		if (input.settings.fencing.mode === 'none') cloud.engine.waitSeconds = this.masakariWaitSeconds;
 		this.stop(hosts, 'crashed, and reboots', { until });
 	}
 

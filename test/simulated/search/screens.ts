@@ -2,13 +2,14 @@
 
 import type { Finding } from '#checks/model/finding.ts';
 import { withHostGroups } from '#checks/report/findings/pipeline/host-groups.ts';
+import { hostReportsOf } from '#checks/report/status/host-report.ts';
 import { groupFindings } from '#checks/report/status/overview.ts';
-import { powerOf, whatHappensNext } from '#cli/operate/affected.ts';
+import { outlookText, powerText } from '#cli/operate/affected.ts';
 import { type Outage, outagesIn } from '#cli/operate/outages.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { allStrayGuests } from '#core/model/stored-vm-lists.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';
-import { downVmsIn, storedHostVms } from '#core/vms/restart/down-vms.ts';
+import { downVmsIn, storedHostVms } from '#core/vms/decide/host-vms.ts';
 
 export interface HostOnScreens {
 	readonly host: string;
@@ -36,15 +37,16 @@ export function screensOf(plan: Plan, all: readonly Finding[]): HostOnScreens[] 
 	const replayedStops = [...allStrayGuests(world.stored)].flatMap(([id, { guest }]) =>
 		guest.action === 'stop' ? id : [],
 	);
-	return troubled.map((facts) => {
-		const { host } = facts;
-		const findings = all.filter((found) => found.host === host);
+	const reportOn = hostReportsOf(plan, all);
+	return troubled.map(({ host }) => {
+		const report = reportOn(host);
+		const { findings } = report;
 		return {
 			host,
 			findings,
 			hidden: findings.filter(({ code }) => !shownCodes.includes(code)),
-			power: powerOf(facts, plan),
-			next: whatHappensNext(facts, plan),
+			power: powerText(report),
+			next: outlookText(report),
 			downVms: down.flatMap(({ vm, of }) => (of.facts.host === host || vm.on === host ? vm : [])),
 			replayedStops,
 			outage: outages.find((outage) => outage.host === host && outage.end === null),

@@ -19,14 +19,24 @@ export interface DownPeriod {
 	readonly isPlanned: boolean;
 }
 
-/** Returns the periods of one outage. A VM that shows no stop is left out if its host went on sending heartbeats. */
+/** No host boots as quickly as this. */
+const minBootMs = 20_000;
+
+/**
+ * Whether Consul has lost the host only for a moment, as it does with all hosts when its servers come back.
+ * Such a record is no outage, but it takes over the VMs that an earlier outage has left down.
+ */
+export const isMomentary = ({ at, back_at = Infinity }: DowntimeRecord): boolean =>
+	back_at - at < minBootMs;
+
+/** Returns the periods of one outage. A VM that shows no stop is left out if its host cannot have stopped. */
 export function periodsOf(record: DowntimeRecord): DownPeriod[] {
 	const { host, at, back_at, closed_at = null, is_doubtful, is_planned = false } = record;
 	// A host that is held, or in its grace period, may be behind a failed switch, and still run its VMs.
 	const isGivenUp = back_at === undefined && (!!record.is_reported || closed_at !== null);
 	return record.vms.flatMap((vm): DownPeriod[] => {
 		const { end, has_stopped = false } = vm;
-		if (is_doubtful && !has_stopped) return [];
+		if ((is_doubtful || isMomentary(record)) && !has_stopped) return [];
 		// Nova confirms such a VM only minutes after its host's return.
 		const seenAt = end && !has_stopped ? Math.min(end.at, back_at ?? Infinity) : end?.at;
 		return [
@@ -45,14 +55,14 @@ export function periodsOf(record: DowntimeRecord): DownPeriod[] {
 }
 
 /** Returns one period for two that overlap. It ends as the second does, unless only the first has a known end. */
-function joined(first: DownPeriod, second: DownPeriod): DownPeriod {
+function joined(first: DownPeriod, second: DownPeriod, ofSecond: DowntimeRecord): DownPeriod {
 	const isFirstLater = first.vm.end && (first.until ?? 0) > (second.until ?? Infinity);
 	return {
 		...(isFirstLater ? first : second),
 		host: first.host,
 		from: first.from,
 		isCertain: first.isCertain || second.isCertain,
-		isPlanned: first.isPlanned && second.isPlanned,
+		isPlanned: first.isPlanned && (second.isPlanned || isMomentary(ofSecond)),
 	};
 }
 
@@ -61,13 +71,16 @@ function joined(first: DownPeriod, second: DownPeriod): DownPeriod {
  * which it was moved, has failed before it ran again. That is one period, so no minute counts twice.
  */
 export function downPeriodsIn(records: Iterable<DowntimeRecord>): DownPeriod[] {
-	const oldestFirst = [...records].sort((a, b) => a.at - b.at).flatMap(periodsOf);
+	const oldestFirst = [...records]
+		.sort((a, b) => a.at - b.at)
+		.flatMap((record) => periodsOf(record).map((period) => ({ period, record })));
 	const periods: DownPeriod[] = [];
 	const lastIndexOfVm = new Map<string, number>();
-	for (const period of oldestFirst) {
+	for (const { period, record } of oldestFirst) {
 		const index = lastIndexOfVm.get(period.vm.id) ?? -1;
 		const last = periods[index];
-		if (last && period.from < (last.until ?? Infinity)) periods[index] = joined(last, period);
+		if (last && period.from < (last.until ?? Infinity))
+			periods[index] = joined(last, period, record);
 		else lastIndexOfVm.set(period.vm.id, periods.push(period) - 1);
 	}
 	return periods.sort((a, b) => b.from - a.from || a.vm.name.localeCompare(b.vm.name));

@@ -21,6 +21,7 @@ import {
 	downtimeLimits,
 	type RecordedVm,
 } from '../../model/downtime.ts';
+import { isFenced } from '../answers/down-vms.ts';
 
 /** The names sort by time: `20261122T120000Z-n1/`. The previous release warns of unknown keys that lack the slash. */
 const nameOfRecord = (host: string, at: EpochMs): string =>
@@ -70,7 +71,7 @@ function recordOf(
 			wasStuck ||
 			before?.has_stopped ||
 			(!before?.end && showsStop(listed, list)) ||
-			(!end && isOwnIncident && wasPoweredOff(incident));
+			(!end && isOwnIncident && (isFenced(host, stored) || wasPoweredOff(incident)));
 		const vm: RecordedVm = {
 			id,
 			name,

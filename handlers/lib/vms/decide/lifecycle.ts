@@ -178,12 +178,14 @@ function newList(facts: HostFacts, at: EpochMs, last: VmList | undefined, world:
 
 /**
  * Marks the list as doubtful while Nova receives the host's heartbeats, because only Consul may
- * have lost the host. The mark is removed once the heartbeats stop too.
+ * have lost the host. The mark is removed once the heartbeats stop too. A host that is back sends
+ * them again while its incident is still open, which says nothing about its outage.
  */
-function withHeartbeats(last: VmList, { host }: HostFacts, world: World): VmList {
+function withHeartbeats(last: VmList, { host, verdict }: HostFacts, world: World): VmList {
 	const { is_doubtful, ...list } = last;
 	if (is_doubtful) return hasMissedHeartbeats(host, world, 2) ? list : last;
-	return keepsSendingHeartbeats(host, world) ? withDoubt(list) : last;
+	const isUnexplained = verdict !== 'none' && keepsSendingHeartbeats(host, world);
+	return isUnexplained ? withDoubt(list) : last;
 }
 
 /**

@@ -17,8 +17,8 @@ import {
 } from '../../model/lost-recovery.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import type { World } from '../../model/world.ts';
+import type { HostVms } from '../decide/host-vms.ts';
 import type { MasakariProgress } from '../decide/restart.ts';
-import type { HostVms } from './down-vms.ts';
 
 /** Why Masakari may still move a VM. At `until` it counts as stalled, unless it makes progress before. */
 export type MasakariWork =

@@ -13,6 +13,7 @@ import { mapWithLimit } from '../../model/selection.ts';
 import type { StrayGuest } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import type { Config } from '../../schema/files/config.ts';
+import type { DownVm, HostVms } from '../decide/host-vms.ts';
 import {
 	type Decision,
 	decideRestart,
@@ -20,7 +21,6 @@ import {
 	type MasakariProgress,
 	type Surroundings,
 } from '../decide/restart.ts';
-import type { DownVm, HostVms } from './down-vms.ts';
 import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
 import type { MasakariWork } from './masakari-work.ts';
 import { readMasakariState, readNewestLock } from './read-masakari.ts';

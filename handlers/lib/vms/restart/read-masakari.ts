@@ -9,8 +9,8 @@ import type { NotificationRow } from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import type { World } from '../../model/world.ts';
 import { isLockOfMasakari } from '../decide/action-log.ts';
+import type { HostVms } from '../decide/host-vms.ts';
 import { allVmsIn } from '../decide/reading.ts';
-import type { HostVms } from './down-vms.ts';
 import { type MasakariState, masakariStateOf } from './masakari-work.ts';
 
 /** By a clock that is further behind, Masakari's newest moves would look old. */

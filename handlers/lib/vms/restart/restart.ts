@@ -7,8 +7,9 @@
 import type { VmLock } from '../../kv/device-lock.ts';
 import { isDown, type ListedVm } from '../../model/vm-list.ts';
 import { observe } from '../../observe/observe.ts';
+import { downVmsIn, storedHostVms } from '../decide/host-vms.ts';
 import { readSurroundings } from '../track/read-surroundings.ts';
-import { downVmsIn, storedHostVms, withFreshReadings } from './down-vms.ts';
+import { withFreshReadings } from './fresh-readings.ts';
 import { type HostPlan, isAction, planHost, type RestartContext, type Step } from './plan.ts';
 import { failedInNova, type Outcome, readLastObjection, request, stillDown } from './request.ts';
 

@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withServicesForAlerts } from '#checks/events/nova-services.ts';
+import { hostReportsOf } from '#checks/report/status/host-report.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/base/errors.ts';
-import { failedAtMs, isLastKnownFailed } from '#core/decide/host/state.ts';
+import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
 import { allowManyListeners } from '#core/io/clock.ts';
 import { timeText } from '#core/messages/text.ts';
@@ -60,7 +61,11 @@ async function readStatus(call: Call, values: StatusOptions): Promise<StatusRead
 			!masakari.ok || [...currentPlan.view.hosts.values()].some(isLastKnownFailed);
 		const isShown =
 			report?.outlook || values.all || !hasIncident || currentPlan.stormHoldEnds.byHost.size > 0;
-		const failures = [...currentPlan.view.hosts.values()].map((state) => failedAtMs(state) ?? 0);
+		const reports = [...currentPlan.hosts.keys()].map(hostReportsOf(currentPlan, []));
+		// The reboot of an empty host in its maintenance is no failure.
+		const failures = reports.flatMap(({ facts, failedAt, vmCount }) =>
+			facts.maintenance && !vmCount ? [] : (failedAt ?? []),
+		);
 		const capacity = capacityLines(
 			isShown ? report : null,
 			vmDisks,

@@ -1,12 +1,8 @@
 /** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
 
 import { unservedVmsText } from '#checks/messages/lost-network.ts';
+import { countDownVms, countedVmOf, downVmCountText } from '#checks/report/answers/down-vms.ts';
 import { unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
-import {
-	countDownVms,
-	countedVmOf,
-	downVmCountText,
-} from '#checks/report/status/down-vm-counts.ts';
 import { InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
@@ -22,15 +18,10 @@ import {
 import type { World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/nova.ts';
 import { observe } from '#core/observe/observe.ts';
+import { type DownVm, downVmsIn, type HostVms, storedHostVms } from '#core/vms/decide/host-vms.ts';
 import { namedVmOf } from '#core/vms/decide/reading.ts';
 import { currentSweep } from '#core/vms/decide/unseen-outages.ts';
-import {
-	type DownVm,
-	downVmsIn,
-	type HostVms,
-	storedHostVms,
-	withFreshReadings,
-} from '#core/vms/restart/down-vms.ts';
+import { withFreshReadings } from '#core/vms/restart/fresh-readings.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
 import { knownHosts, resolveHosts } from '../../cli/host-arguments.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
@@ -196,7 +187,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 		: spaced([
 				[
 					headline(
-						[...down.map(countedVmOf), ...replayedStops],
+						[...down.map((one) => countedVmOf(one, world.stored)), ...replayedStops],
 						isComplete,
 						acknowledged.length > 0,
 					),

@@ -13,8 +13,8 @@ import {
 	strayGuestsOf,
 } from '#core/model/vm-list.ts';
 import type { World } from '#core/model/world.ts';
+import type { DownVm, HostVms } from '#core/vms/decide/host-vms.ts';
 import type { MasakariProgress } from '#core/vms/decide/restart.ts';
-import type { DownVm, HostVms } from '#core/vms/restart/down-vms.ts';
 import { masakariStateOf } from '#core/vms/restart/masakari-work.ts';
 
 /** Users choose the names of their VMs, and Nova quotes them in its errors. */

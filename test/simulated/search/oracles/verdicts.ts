@@ -14,6 +14,7 @@ export type Oracle =
 	| 'false-event'
 	| 'false-finding'
 	| 'false-screen'
+	| 'disagreement'
 	| 'throws';
 export type Harm = `${Oracle}/${string}`;
 

@@ -57,8 +57,9 @@ export function linkFindings({ hosts, world }: Pick<Plan, 'hosts' | 'world'>): L
 		);
 		const isPlanned = maintenance !== null || isEvacuated(host, world.stored);
 		const isNeeded = decidesRecovery(network, lost, world);
-		const level =
-			stallsTcp(fault) && isNeeded && mayPage && !isPlanned ? levels.critical : levels.warning;
+		// The VMs are counted again for as long as the link is bad, so an empty host pages once it gets one.
+		const harmsVms = stallsTcp(fault) && isNeeded && vms !== 0;
+		const level = harmsVms && mayPage && !isPlanned ? levels.critical : levels.warning;
 		const down = world.settings.networks.filter((other) => vector[other] === 'down');
 		const isRedundant = isRedundantPath(network, [...lost, ...down], world.settings.storagePaths);
 		const facts = {

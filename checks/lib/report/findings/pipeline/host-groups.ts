@@ -21,6 +21,7 @@ import { sameFindingWording, stormWording } from '../../../messages/groups.ts';
 import { withHoldEndOutlook } from '../../../messages/hold-remedies.ts';
 import { localDisksText, reworded, sentences } from '../../../messages/parts.ts';
 import { type Finding, type GroupFacts, levels } from '../../../model/finding.ts';
+import { downVmCountOf } from '../../answers/down-vms.ts';
 import { problemKey } from '../findings.ts';
 import { flappingFindingOr } from '../hosts/flapping.ts';
 import { holdEndsOf, withHoldEnd } from '../hosts/hold-ends.ts';
@@ -216,7 +217,15 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 	const isStorm = holds[0]?.kind === 'fell-together' && holds.every(({ gate }) => gate !== 'mode');
 	const holdEnds = holdEndsOf(members.filter(isAboutUnrecoveredHost), plan);
 	const sendsHeartbeats = isDownOnlyInConsul(worst.host ?? '', plan);
-	const situation = { ...cloudSituation(plan), vms: affectedVmsOf(members, plan), sendsHeartbeats };
+	const situation = {
+		...cloudSituation(plan),
+		vms: affectedVmsOf(members, plan),
+		downVms: downVmCountOf(
+			plan,
+			members.flatMap(({ host }) => host ?? []),
+		),
+		sendsHeartbeats,
+	};
 	const wording = isStorm
 		? withHoldEndOutlook(stormWording(group, worst, readings, situation), holdEnds)
 		: sameFindingWording(group, worst, situation);

@@ -4,20 +4,23 @@
  * be true of all of them.
  */
 
-import { groupNamesText } from '#checks/messages/groups.ts';
+import { groupNamesText, withAllHostsInCommand } from '#checks/messages/groups.ts';
 import { sentences } from '#checks/messages/parts.ts';
 import type { Finding, Situation } from '#checks/model/finding.ts';
-import { currentOutageOf } from '#checks/report/findings/current-outage.ts';
+import {
+	countDownVms,
+	type DownVmsByHost,
+	downVmCountText,
+} from '#checks/report/answers/down-vms.ts';
+import { currentOutageOf } from '#checks/report/answers/outage.ts';
 import { groupsByTime } from '#checks/report/findings/pipeline/host-groups.ts';
 import { isAboutUnrecoveredHost } from '#checks/report/findings/pipeline/pipeline-findings.ts';
 import { cloudSituation, inSituation } from '#checks/report/findings/situation.ts';
 import { unservedVmsFor, unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
-import { countDownVms, downVmCountText } from '#checks/report/status/down-vm-counts.ts';
 import type { FindingGroup } from '#checks/report/status/overview.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { capitalize, countText } from '#core/messages/text.ts';
 import { hostIdOf } from '#core/model/names.ts';
-import type { DownVmsByHost } from '../../affected.ts';
 import { costliestFirst, othersText, problemsOf } from '../../status-output.ts';
 import type { PageHost, PageProblem } from './content.ts';
 import { pageFindingOf } from './hosts.ts';
@@ -36,7 +39,7 @@ function cardOf(problem: FindingGroup, hosts: Hosts): PageProblem {
 	const namesText = groupNamesText(names);
 	const at = first.group && hasAllLinks ? first.evidence.indexOf(namesText) : -1;
 	return {
-		...pageFindingOf(first),
+		...pageFindingOf(withAllHostsInCommand(first)),
 		...(at >= 0 && { evidence: first.evidence.slice(at + namesText.length).replace(/^\. /, '') }),
 		lead: first.evidence.slice(0, Math.max(0, at)),
 		hosts: ids,
@@ -129,6 +132,9 @@ function sharedProblem(
 	};
 }
 
+/** Whether the host is up, and the finding only says what would hold it. */
+const isForecast = ({ why }: Finding): boolean => 'dead' in why && !why.dead;
+
 /** Returns the cards, the worst first. */
 export function cardsOf(
 	findings: readonly Finding[],
@@ -150,7 +156,7 @@ export function cardsOf(
 		const isAlone =
 			!found.host ||
 			!('name' in found.why) ||
-			isAboutUnrecoveredHost(found) ||
+			(isAboutUnrecoveredHost(found) && !isForecast(found)) ||
 			unservedVmsFor(found, unserved).length > 0;
 		const shared = isAlone ? found : anonymous(found, plan, cloud);
 		const { code, level, summary, outlook, next } = shared;

@@ -3,8 +3,7 @@
  * here, and no object of the configuration or of KV is passed on whole.
  */
 
-import type { Level, Parts } from '#checks/model/finding.ts';
-import type { DownVmCount } from '#checks/report/status/down-vm-counts.ts';
+import type { DownVmCount, Level, Parts } from '#checks/model/finding.ts';
 import type { Health } from '#core/model/health.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';
 import type { Outage } from '../../outages.ts';
@@ -101,6 +100,8 @@ export interface PageVm {
 	readonly id: string;
 	/** With the id, if another VM has the same name. */
 	readonly name: string;
+	/** `name` is cut, and the search needs all of it. */
+	readonly fullName: string;
 	readonly project: string;
 	readonly state: ListedVm['state'];
 	/** The id of the host whose outage has stopped it. */

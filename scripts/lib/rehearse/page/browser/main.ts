@@ -36,6 +36,7 @@ function onKeyDown(event: KeyboardEvent): void {
 		const neighbour = report.failures[selectedIndex() + (key === 'ArrowUp' ? -1 : 1)];
 		selectFailure(neighbour ?? selection.row);
 		selectedButton()?.focus();
+		if (!byId('to-list').offsetParent) byId('name').scrollIntoView({ block: 'nearest' });
 	}
 }
 

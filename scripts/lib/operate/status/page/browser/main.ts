@@ -9,6 +9,7 @@ import { drawFreshness, nextSighting } from './freshness.ts';
 import { drawHostPanel } from './host-panel.ts';
 import { drawOverview, levelOf } from './overview.ts';
 import { bestMatch, drawRacks, focusNeighbour } from './racks.ts';
+import { selectAgain } from './selection.ts';
 import { linkToHost, linkToNoHost, saveView, selectedHostId, tileIdOf, view } from './view.ts';
 
 const search = byId('search') as HTMLInputElement;
@@ -128,6 +129,7 @@ function start(): void {
 	if (view.position?.url === location.href) {
 		focusOn(view.position.focus, { preventScroll: true });
 		window.scrollTo(0, view.position.scrollY);
+		if (view.position.selected) selectAgain(view.position.selected);
 	} else if (selectedHostId() !== null) byId('host').scrollIntoView({ block: 'nearest' });
 
 	window.addEventListener('message', onMessage);

@@ -4,7 +4,7 @@ import { byId, type Content, element, fillIfChanged } from '../../../../page/bro
 import { shortName } from '../../../../page/browser/tiles.ts';
 import type { PageCloud, PageProblem, PageVm } from '../content.ts';
 import { findingCard, levels, shortened, table, timeText } from './parts.ts';
-import { hostsOf } from './racks.ts';
+import { hostsOf, matchingVms } from './racks.ts';
 import { linkToHost } from './view.ts';
 
 /** So many are shown before the reader asks for all. */
@@ -81,13 +81,16 @@ export function vmTable(id: string, vms: readonly PageVm[]): Content {
 const vmsHeading = ({ down, unconfirmed }: PageCloud['vmCount']): string =>
 	unconfirmed === 0 ? 'VMs that are down' : `VMs that ${down > 0 ? 'are or ' : ''}may be down`;
 
-function drawVms({ downVms, vmCount, vmGaps }: PageCloud): void {
+function drawVms(cloud: PageCloud): void {
+	const [{ downVms, vmCount, vmGaps }, matching] = [cloud, matchingVms(cloud)];
+	const hidden = downVms.length - matching.length;
 	byId('vms').hidden = downVms.length + vmGaps.length === 0;
 	fillIfChanged(
 		'vms',
 		element('h2', {}, vmsHeading(vmCount)),
 		vmGaps.map((gap) => element('p', {}, gap)),
-		downVms.length > 0 ? vmTable('all-vms', downVms) : '',
+		matching.length > 0 ? vmTable('all-vms', matching) : '',
+		hidden > 0 ? element('p', {}, `The search hides ${hidden} of ${downVms.length}.`) : '',
 	);
 }
 

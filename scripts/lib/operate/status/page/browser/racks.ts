@@ -9,7 +9,7 @@ import {
 	rackBox,
 	shortName,
 } from '../../../../page/browser/tiles.ts';
-import type { PageCloud, PageHost, PageRack, PageTile, TileKind } from '../content.ts';
+import type { PageCloud, PageHost, PageRack, PageTile, PageVm, TileKind } from '../content.ts';
 import { linkToHost, selectedHostId, tileIdOf, view } from './view.ts';
 
 /** The meaning of each kind of tile, the worst first. */
@@ -62,13 +62,22 @@ const isInTrouble = ({ kind }: PageHost): boolean =>
 const healthsText = ({ healths }: PageTile, { networks }: PageCloud): string =>
 	networks.map((network, i) => `${network} ${healths[i]}`).join(', ');
 
-/** Returns the racks with only the hosts that match the search, by their name or by a down VM. */
-function matchingRacks({ racks, downVms }: PageCloud): readonly PageRack[] {
+/** Returns the down VMs that match the search, by their name, their id, their project or their host. */
+export function matchingVms({ downVms }: PageCloud): PageVm[] {
 	const query = view.query.trim().toLowerCase();
-	const vms = downVms.filter(
-		({ id, name, project }) =>
-			id === query || project === query || name.toLowerCase().includes(query),
+	// A short query, such as a host's number, occurs in most ids.
+	const isIdOf = (id: string) => id === query || (query.length >= 8 && id.startsWith(query));
+	return downVms.filter(
+		({ id, fullName, project, host }) =>
+			[id, project.toLowerCase()].some(isIdOf) ||
+			[fullName.toLowerCase(), host].some((name) => name.includes(query)),
 	);
+}
+
+/** Returns the racks with only the hosts that match the search, by their name or by a down VM. */
+function matchingRacks(cloud: PageCloud): readonly PageRack[] {
+	const [{ racks }, vms] = [cloud, matchingVms(cloud)];
+	const query = view.query.trim().toLowerCase();
 	const hostsOfVms = new Set(vms.map(({ host }) => host));
 	const matches = ({ id }: PageHost) => id.includes(query) || hostsOfVms.has(id);
 	return racks

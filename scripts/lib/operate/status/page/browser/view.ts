@@ -3,6 +3,8 @@
  * is saved for the browser's tab, because a page that is opened as a file can only reload whole.
  */
 
+import { type SelectedText, selectedText } from './selection.ts';
+
 /** What this browser has seen of one version of the file. The other times are by its own clock. */
 export interface Sighting {
 	readonly writtenAt: number;
@@ -17,7 +19,7 @@ interface View {
 	/** The ids of the buttons that have been pressed to show more. */
 	expanded: string[];
 	/** Where the reader was before a reload. `focus` is the id of an element. */
-	position: { url: string; scrollY: number; focus: string } | null;
+	position: { url: string; scrollY: number; focus: string; selected?: SelectedText | null } | null;
 	sighting: Sighting | null;
 }
 
@@ -42,7 +44,7 @@ export const view: View = {
 
 export function saveView(): void {
 	const focus = document.activeElement?.id ?? '';
-	const position = { url: location.href, scrollY: window.scrollY, focus };
+	const position = { url: location.href, scrollY: window.scrollY, focus, selected: selectedText() };
 	try {
 		sessionStorage.setItem(storageKey, JSON.stringify({ ...view, position }));
 	} catch {

@@ -1,16 +1,13 @@
-/** Reads the lists of the VMs that must run, for `vms`, `restart-vms`, `explain` and `acknowledge`. */
+/** Pairs each list of the VMs that must run with its host, and finds the VMs that are down. */
 
-import type { Context } from '../../context.ts';
 import { runsUnseenByConsul } from '../../decide/gates/nova.ts';
 import { evaluateHost, evaluateHosts } from '../../decide/host/evaluate.ts';
 import { hasMissedHeartbeats } from '../../decide/host/heartbeats.ts';
-import { mapWithLimit } from '../../model/selection.ts';
 import { isAcknowledged, vmLists } from '../../model/stored-vm-lists.ts';
-import { downVmsOf, type ListedVm, mayChange, type VmList } from '../../model/vm-list.ts';
+import { downVmsOf, type ListedVm, type VmList } from '../../model/vm-list.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { currentVmList } from '../decide/lifecycle.ts';
-import type { VmReading } from '../decide/reading.ts';
-import { readVmList } from '../track/update-vm-list.ts';
+import { currentVmList } from './lifecycle.ts';
+import type { VmReading } from './reading.ts';
 
 /** A host's list. Without a `reading` it is the stored one, and `error` says why if Nova has failed. */
 export interface HostVms {
@@ -42,33 +39,6 @@ export function storedHostVms(world: World, hosts?: readonly string[]): HostVms[
 		return list
 			? [{ facts, list, isAcknowledged: isAcknowledged(host, list, stored), sendsHeartbeats }]
 			: [];
-	});
-}
-
-/** The reading of one host makes up to eight requests at once. */
-export const maxHostsAtOnce = 4;
-
-/**
- * Brings lists up to date with Nova, and stores nothing. A host whose turn comes after
- * `limitSeconds` keeps its stored list.
- */
-export function withFreshReadings(
-	all: readonly HostVms[],
-	world: World,
-	context: Context,
-	limitSeconds: number,
-): Promise<HostVms[]> {
-	const requestStartDeadline = context.clock.uptime() + limitSeconds;
-	return mapWithLimit(all, maxHostsAtOnce, async (one) => {
-		const { list } = one;
-		if (one.isAcknowledged || (list.back_at !== undefined && !mayChange(list))) return one;
-		if (context.clock.uptime() > requestStartDeadline) return { ...one, error: 'Nova is too slow' };
-		const read = await readVmList(one, world, { ...context, requestStartDeadline });
-		if (read === null) return { ...one, error: 'hostmonitor has no credentials for Nova' };
-		const { reading } = read;
-		return reading.ok
-			? { ...one, list: read.list, reading: reading.value }
-			: { ...one, error: reading.error };
 	});
 }
 
