@@ -3,10 +3,12 @@
 import { messageOf, ValueError } from '#core/base/errors.ts';
 import { storedAsIs } from '#core/codecs/codec.ts';
 import type { Kv } from '#core/io/consul/kv.ts';
+import type { World } from '#core/model/world.ts';
 import { type KvEntry, parseEntry } from '#core/schema/kv/entry.ts';
 import { downtimeFolder } from '#core/schema/kv/report-keys.ts';
 import { versionedParser } from '#core/schema/parse.ts';
 import { type DowntimeRecord, downtimeRecordShape } from './model/downtime.ts';
+import { withCurrentLists } from './report/downtime/records.ts';
 
 export const parseDowntimeRecord = versionedParser('downtime-1', storedAsIs(downtimeRecordShape));
 
@@ -28,4 +30,10 @@ export async function readDowntime(kv: Kv) {
 		}
 	}
 	return { entries, records, unreadable };
+}
+
+/** Reads the records, and adds what the lists of VMs have shown since those were written. */
+export async function readCurrentDowntime(kv: Kv, world: Pick<World, 'stored' | 'now'>) {
+	const { records, unreadable } = await readDowntime(kv);
+	return { downtime: [...withCurrentLists(records, world).values()], unreadable };
 }

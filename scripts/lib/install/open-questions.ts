@@ -10,6 +10,7 @@ import { ConfigError } from '#core/base/errors.ts';
 import { loadFencing } from '#core/io/config/load-config.ts';
 import { holdsForQueues } from '#core/model/settings.ts';
 import type { Config } from '#core/schema/files/config.ts';
+import { secretFileName } from './secrets.ts';
 
 /** `ask` needs Keystone, without which no VM can be listed. */
 export const disksChoice = ({ masakari }: Config): string =>
@@ -39,7 +40,7 @@ export function openQuestions(config: Config): string[] {
 
 /** Returns the files of which an earlier installation has left at least one in its keys directory. */
 export const tracesInKeys = ({ settings }: Config, keysDirectory: string): string[] => [
-	join(keysDirectory, 'secret'),
+	join(keysDirectory, secretFileName),
 	join(keysDirectory, settings.hub, 'ca.pem'),
 ];
 

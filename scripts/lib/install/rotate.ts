@@ -24,7 +24,7 @@ import {
 } from './authorities.ts';
 import { readGossipKey } from './render.ts';
 import { type Cluster, requestTimeoutMs, waitForFingerprints } from './rotation-wait.ts';
-import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
+import { loadOrCreateSecrets, type Secrets, secretFileName, tokenPurposes } from './secrets.ts';
 import {
 	createSuccessorTokens,
 	deleteOldTokens,
@@ -166,8 +166,8 @@ async function addNewKeys(
 			await changeKeyring(consul, method, await readGossipKey(config, network, next));
 		}
 	}
-	await copyFile(join(keysDirectory, 'secret'), join(keysDirectory, 'secret-old'));
-	await rename(join(keysDirectory, 'secret-next'), join(keysDirectory, 'secret'));
+	await copyFile(join(keysDirectory, secretFileName), join(keysDirectory, 'secret-old'));
+	await rename(join(keysDirectory, 'secret-next'), join(keysDirectory, secretFileName));
 	return `Step 1 of 2: the clusters have new gossip keys and tokens, and still accept the old ones.${runInstallerAndRepeatText}`;
 }
 
@@ -199,9 +199,9 @@ async function removeOldKeys(
 
 async function rotateKeys(rotation: Rotation): Promise<string> {
 	const fileExists = (name: string) => existsSync(join(rotation.keysDirectory, name));
-	if (!fileExists('secret'))
+	if (!fileExists(secretFileName))
 		throw new ConfigError(
-			`${join(rotation.keysDirectory, 'secret')} is missing. Check that --keys names the keys directory of this cloud`,
+			`${join(rotation.keysDirectory, secretFileName)} is missing. Check that --keys names the keys directory of this cloud`,
 		);
 	const step = fileExists('secret-old') && !fileExists('secret-next') ? removeOldKeys : addNewKeys;
 	return step(rotation, await loadOrCreateSecrets(rotation.keysDirectory));

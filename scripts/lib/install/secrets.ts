@@ -63,13 +63,16 @@ export async function readKeyFile(path: string): Promise<string> {
 	}
 }
 
+/** In the keys directory. */
+export const secretFileName = 'secret';
+
 /**
  * Loads the secret from this directory, and creates it if there is none. A dry run uses a new
  * secret without saving it.
  */
 export async function loadOrCreateSecrets(
 	directory: string,
-	{ isDryRun = false, fileName = 'secret' } = {},
+	{ isDryRun = false, fileName = secretFileName } = {},
 ): Promise<Secrets> {
 	const path = join(directory, fileName);
 	const newSecret = randomBytes(32).toString('hex');

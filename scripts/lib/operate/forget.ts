@@ -14,6 +14,7 @@ import { reasons } from '#core/messages/reasons.ts';
 import { countText, fixes, networksText, shellQuote } from '#core/messages/text.ts';
 import type { CommandRecord, Incident } from '#core/model/incident.ts';
 import type { Override } from '#core/model/kv.ts';
+import { maintenancesIn, valueWith } from '#core/model/maintenances.ts';
 import { decideVerdict } from '#core/model/matrix.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
@@ -23,12 +24,7 @@ import { parseHostOverride, parseIncident, parseSnapshot } from '#core/schema/kv
 import type { KvValueParser } from '#core/schema/parse.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { resolveOneHost } from '../cli/host-arguments.ts';
-import {
-	maintenanceLines,
-	maintenancesIn,
-	ownersFor,
-	valueWith,
-} from '../cli/maintenance-owners.ts';
+import { maintenanceLines, ownersFor } from '../cli/maintenance-owners.ts';
 import {
 	maintenanceKey,
 	type OperatorContext,

@@ -2,11 +2,11 @@
 
 import { type Actor, type DowntimeRecord, downtimeLimits } from '#checks/model/downtime.ts';
 import { type DownPeriod, downPeriodsIn } from '#checks/report/downtime/periods.ts';
+import { isHarmlessWork, type Outage } from '#checks/report/history/outages.ts';
 import { InputError } from '#core/base/errors.ts';
 import { countText, nameListText, timeText } from '#core/messages/text.ts';
 import { type Output, spaced, table } from '../cli/output.ts';
 import { compactDurationText } from '../cli/tables.ts';
-import { isHarmlessWork, type Outage } from './outages.ts';
 import { printable, vmNamerAmong } from './vms/vm-texts.ts';
 
 export interface VmSelection {

@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
-import { maintenance, pause } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { pause } from '#cli/operate/overrides/pause.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { afterEngineRestart, afterReboot, startCloud } from './operated-cloud.ts';
 
 test('the command of the page about a failed evacuation brings the VMs back', async () => {

@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
-import { maintenance, pause } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { pause } from '#cli/operate/overrides/pause.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { status } from '#cli/operate/status/command.ts';
 import { afterReboot, startCloud } from './operated-cloud.ts';

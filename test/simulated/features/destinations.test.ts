@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { maintenance } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { status } from '#cli/operate/status/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import { startCloud } from './operated-cloud.ts';

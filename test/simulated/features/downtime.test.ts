@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Outage } from '#checks/report/history/outages.ts';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { history } from '#cli/operate/history.ts';
-import type { Outage } from '#cli/operate/outages.ts';
-import { maintenance } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import type { vmHistoryOf } from '#cli/operate/vm-history.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';

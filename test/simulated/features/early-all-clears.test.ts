@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { maintenance } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { beginWithUnmarkedVm } from '#test/simulated/search/world/setup.ts';

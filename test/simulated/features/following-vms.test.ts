@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { evacuate, refusals } from '#cli/simulator/evacuation.ts';
 import { startCloud } from './operated-cloud.ts';
 

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '#cli/operate/overrides.ts';
+import { pause } from '#cli/operate/overrides/pause.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { startCloud } from './operated-cloud.ts';
 
 type Story = Awaited<ReturnType<typeof startCloud>>;

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { maintenance } from '#cli/operate/overrides.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { status } from '#cli/operate/status/command.ts';
 import { startCloud } from './operated-cloud.ts';
 

@@ -2,8 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { pause, resume } from '#cli/operate/overrides/pause.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { status } from '#cli/operate/status/command.ts';
 import { migrateLive } from '#cli/simulator/migration.ts';
 import { afterReboot, startCloud } from './operated-cloud.ts';

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { pause, resume } from '#cli/operate/overrides/pause.ts';
 import { startCloud } from './operated-cloud.ts';
 
 async function afterHold(

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { startCloud } from './operated-cloud.ts';

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { rack, silenceBmcs } from './failed-rack.ts';
 import { startCloud } from './operated-cloud.ts';
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Call, Command } from '#cli/cli/command.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import { Programs } from '#cli/simulator/programs.ts';

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { resume } from '#cli/operate/overrides.ts';
+import { resume } from '#cli/operate/overrides/pause.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import { startCloud } from './operated-cloud.ts';
 

@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { maintenance, pause } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { pause } from '#cli/operate/overrides/pause.ts';
 import { recover } from '#cli/operate/recover.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { play } from '#test/simulated/search/play.ts';
 import type { Setup, Step } from '#test/simulated/search/story.ts';
 import { startCloud } from './operated-cloud.ts';

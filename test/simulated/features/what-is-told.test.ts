@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
-import { maintenance, pause, resume } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { pause, resume } from '#cli/operate/overrides/pause.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { status } from '#cli/operate/status/command.ts';
 import { evacuate } from '#cli/simulator/evacuation.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';

@@ -2,10 +2,10 @@
 
 import type { Finding } from '#checks/model/finding.ts';
 import { withHostGroups } from '#checks/report/findings/pipeline/host-groups.ts';
+import { type Outage, outagesIn } from '#checks/report/history/outages.ts';
 import { hostReportsOf } from '#checks/report/status/host-report.ts';
 import { groupFindings } from '#checks/report/status/overview.ts';
 import { outlookText, powerText } from '#cli/operate/affected.ts';
-import { type Outage, outagesIn } from '#cli/operate/outages.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { allStrayGuests } from '#core/model/stored-vm-lists.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';

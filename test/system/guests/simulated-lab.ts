@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { QueuedEvent } from '#checks/model/event.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
-import { returnHost } from '#cli/operate/return.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
 import { status } from '#cli/operate/status/command.ts';
 import { addressOn } from '#cli/simulator/agent.ts';
 import { Cloud } from '#cli/simulator/cloud.ts';

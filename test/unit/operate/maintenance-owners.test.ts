@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Call } from '#cli/cli/command.ts';
-import { maintenancesIn } from '#cli/cli/maintenance-owners.ts';
 import { openFenceTestHolds } from '#cli/operate/fence/holds.ts';
 import { forget } from '#cli/operate/forget.ts';
-import { maintenance } from '#cli/operate/overrides.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { maintenancesIn } from '#core/model/maintenances.ts';
 import { emptySnapshot } from '#core/model/snapshot.ts';
 import { operatorOf } from '#test/support/memory/operator.ts';
 import { createSandbox, putInKv, runOneCycle, storedIn } from '#test/support/memory/sandbox.ts';

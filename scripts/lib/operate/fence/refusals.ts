@@ -11,10 +11,10 @@ import {
 	shellQuote,
 	vmNamesText,
 } from '#core/messages/text.ts';
+import { maintenancesIn } from '#core/model/maintenances.ts';
 import type { ComputeService, Vm } from '#core/model/openstack.ts';
 import type { PowerReading } from '#core/model/power.ts';
 import { isInForce, type World } from '#core/model/world.ts';
-import { maintenancesIn } from '../../cli/maintenance-owners.ts';
 import { isOperatorsMaintenance, maintenanceMs, pauseName } from './holds.ts';
 
 /** What Nova shows of a host, or why it could not be read. */

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withServicesForAlerts } from '#checks/events/nova-services.ts';
 import { hostReportsOf } from '#checks/report/status/host-report.ts';
+import { readCurrentDowntime } from '#checks/stored-downtime.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/base/errors.ts';
 import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
@@ -16,7 +17,6 @@ import { textFor } from '../../cli/terminal.ts';
 import { capacityLines } from '../capacity.ts';
 import { observeWithFindings } from '../status-observation.ts';
 import { composeJsonStatus, type StatusOutput, statusOutput } from '../status-output.ts';
-import { readCurrentDowntime } from '../stopped-vms.ts';
 import { pageCloudOf, type StatusReading } from './page/cloud.ts';
 import { openLivePage, type PageReading, writePageFile } from './page/file.ts';
 import { statusPageOf } from './page/html.ts';

@@ -4,9 +4,9 @@
  */
 
 import type { DownVmCount, Level, Parts } from '#checks/model/finding.ts';
+import type { Outage } from '#checks/report/history/outages.ts';
 import type { Health } from '#core/model/health.ts';
 import type { ListedVm } from '#core/model/vm-list.ts';
-import type { Outage } from '../../outages.ts';
 
 export interface StatusPage {
 	/** The version of hostmonitor. An open page loads a file of another version with its script. */

@@ -16,9 +16,10 @@ import { readServices } from '#core/observe/nova.ts';
 import { storedHostsWithUnseenQueues } from '#core/vms/decide/dead-queues.ts';
 import { recordsOfService } from '#core/vms/decide/old-copies.ts';
 import { deleteQueues } from '#core/vms/track/delete-queues.ts';
-import type { Call } from '../cli/command.ts';
-import type { OperatorContext } from '../cli/operator.ts';
-import { printToStdout } from '../cli/terminal.ts';
+import type { Call } from '../../cli/command.ts';
+import { canAsk, hasConsent } from '../../cli/consent.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import { printToStdout } from '../../cli/terminal.ts';
 
 /** Why a host may still have its queue. `hasFailed`: the configuration promises the deletion. */
 export interface KeptQueue {
@@ -129,18 +130,17 @@ export interface QueueQuestion {
 }
 
 /** Asks once for all hosts that may still have their queues. Without consent, the command gives them up. */
-export async function askAboutQueues(
-	all: readonly QueueQuestion[],
-	{ screen, printProgress = printToStdout }: Call,
-): Promise<void> {
+export async function askAboutQueues(all: readonly QueueQuestion[], call: Call): Promise<void> {
+	const { printProgress = printToStdout } = call;
 	const kept = all.flatMap((progress) =>
 		typeof progress.queue === 'object' ? { progress, queue: progress.queue } : [],
 	);
 	const [first] = kept;
 	if (!first) return;
-	if (screen?.confirm) printProgress(`${first.progress.host}: ${keptQueueWarning(first.queue)}`);
+	if (canAsk(call)) printProgress(`${first.progress.host}: ${keptQueueWarning(first.queue)}`);
 	const names = kept.map(({ progress }) => progress.host).join(', ');
-	const hasAgreed = await screen?.confirm?.(`Have you deleted the queues of ${names}? [y/N] `);
+	const question = `Have you deleted the queues of ${names}?`;
+	const hasAgreed = await hasConsent(call, { question, withoutTerminal: 'refuse' });
 	for (const { progress, queue } of kept) {
 		const again = queue.hasFailed ? 'at a terminal, where it asks' : 'with --yes';
 		if (hasAgreed) progress.queue = 'accepted';

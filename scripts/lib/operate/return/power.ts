@@ -4,9 +4,16 @@
  * follows from what the BMC, Masakari and Nova show, so another run can go on after an interruption.
  */
 
+import {
+	type Obstacle,
+	powerCycleRefusal,
+	powerOffBlockedHost,
+	quorumObstacle,
+	type StartingHosts,
+	switchingRefusal,
+} from '#core/act/return/power-cycle.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
-import { quorumLossWithout } from '#core/decide/gates/quorum.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { countOldCopies, isAnyVmMoving } from '#core/decide/incident/evacuations.ts';
 import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
@@ -16,12 +23,11 @@ import { isUpNowhere } from '#core/model/health.ts';
 import { isEvacuating } from '#core/model/incident.ts';
 import { isLostNotification } from '#core/model/lost-recovery.ts';
 import { downVmsOn } from '#core/model/stored-vm-lists.ts';
-import { pausesInForce, type World } from '#core/model/world.ts';
+import type { World } from '#core/model/world.ts';
 import { readAllVms } from '#core/observe/nova.ts';
-import { bmcFault } from '#core/vms/decide/bmc-faults.ts';
-import type { OperatorContext } from '../cli/operator.ts';
-import { lostEvacuationRefusal } from './return-lost.ts';
-import { deleteQueueBeforeBoot, type KeptQueue } from './return-queue.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import { lostEvacuationRefusal } from './lost.ts';
+import { deleteQueueBeforeBoot, type KeptQueue } from './queue.ts';
 
 /**
  * - `needless`: the host needs no power-on, and can be returned to service.
@@ -30,34 +36,14 @@ import { deleteQueueBeforeBoot, type KeptQueue } from './return-queue.ts';
  * - `outlet-is-on`: its PDU gives it power, but the host may stay off until its BMC has started.
  * - `needs-consent`: it is to be power-cycled, and the operator has not agreed yet.
  * - `keeps-queue`: it may carry out old requests when it boots, and the operator has not accepted that.
- * - `wait`: the obstacle may pass. `refuse`: an operator has to act first.
  */
 export type PowerStep =
 	| { readonly kind: 'needless' | 'switched' | 'is-on' | 'outlet-is-on' | 'needs-consent' }
 	| { readonly kind: 'keeps-queue'; readonly queue: KeptQueue }
-	| { readonly kind: 'wait' | 'refuse'; readonly why: string };
-
-/**
- * The hosts that this run of the command is starting, until they are back. `going-off`: we have asked
- * for its power-off. `was-off`: its BMC has confirmed that, or has reported it off.
- */
-export type StartingHosts = Map<string, 'going-off' | 'was-off'>;
+	| Obstacle;
 
 const wait = (why: string): PowerStep => ({ kind: 'wait', why });
 const refuse = (why: string): PowerStep => ({ kind: 'refuse', why });
-
-const foreignBmcText =
-	'its BMC in fencing.yaml may belong to another machine, or have a wrong power status. Check that entry, and start the host by hand.';
-
-/** Whether a fencing check, or a reading during the recovery, has cast doubt on the host's BMC. */
-function mayHaveForeignBmc(host: string, world: World): boolean {
-	const { stored } = world;
-	return (
-		unreturnedIncident(host, stored)?.fencing?.doubt !== undefined ||
-		stored.annotations['early-return'][host]?.value.doubt === true ||
-		(bmcFault(host, world)?.kind ?? 'unusable') !== 'unusable'
-	);
-}
 
 /** Returns why a VM of the host may still be moved, or null. A host that boots meanwhile could run it twice. */
 async function readMovingObjection(host: string, world: World, operator: OperatorContext) {
@@ -103,40 +89,6 @@ async function isBlockedWithOldCopies(host: string, world: World, operator: Oper
 	const { nova } = withLongNovaTimeout(operator);
 	const evacuations = await nova?.readEvacuations(nameInMasakari(host, world) ?? host);
 	return !!evacuations?.ok && countOldCopies(evacuations.value) > 0;
-}
-
-/** Returns why we must not touch the host's power, or null. */
-function switchingRefusal(host: string, world: World): string | null {
-	if (mayHaveForeignBmc(host, world)) return foreignBmcText;
-	return evaluateHost(host, world).maintenance
-		? 'it is in maintenance, so somebody may be working on it.'
-		: null;
-}
-
-/** Returns the step to take instead of a power cycle that would cost Consul its quorum, or null. */
-function quorumObstacle(host: string, { settings, reads }: World, starting: StartingHosts) {
-	const isStarting = (other: string) => other !== host && starting.has(other);
-	if (!settings.networks.some((network) => quorumLossWithout(host, reads[network], isStarting)))
-		return null;
-	return [...starting.keys()].some(isStarting)
-		? wait('Consul needs it for its quorum while other hosts are starting.')
-		: refuse('a power cycle would cost Consul its quorum.');
-}
-
-function powerCycleRefusal(host: string, world: World): string | null {
-	if (host === world.self) return 'it is this controller. Run the command on another one.';
-	if (pausesInForce(world).length > 0)
-		return 'it needs a power cycle, and a pause forbids every power-off. Reboot it yourself, or end the pause.';
-	return null;
-}
-
-/** Powers off a blocked host. KV is read again just before, because somebody may have set a pause. */
-function powerOff(host: string, world: World, operator: OperatorContext) {
-	operator.log('warn', 'return --power-on powers off a blocked host, to start it again', { host });
-	return operator.fence.powerOff(host, async () => {
-		const current = { ...world, stored: await readStored(operator), now: operator.clock.now() };
-		return (switchingRefusal(host, current) ?? powerCycleRefusal(host, current)) === null;
-	});
 }
 
 /** Switches the host on if that is needed and safe. With `mayPowerCycle`, a blocked host is switched off first. */
@@ -202,7 +154,7 @@ export async function takePowerStep(
 		if (isDryRun) return { kind: 'needs-consent' };
 		if (!mayPowerCycle) return { kind: 'needs-consent' };
 		starting.set(host, 'going-off');
-		const off = await powerOff(host, world, operator);
+		const off = await powerOffBlockedHost(host, world, operator);
 		if (!off.ok) return wait(`its power-off has failed (${off.error}).`);
 	}
 	if (isDryRun) return { kind: 'switched' };

@@ -4,6 +4,7 @@
  */
 
 import { sentences } from '#checks/messages/parts.ts';
+import type { StartingHosts } from '#core/act/return/power-cycle.ts';
 import { type ReturnedHost, undoRecovery } from '#core/act/return/return-host.ts';
 import { HostmonitorError, InputError, UsageError, WriteError } from '#core/base/errors.ts';
 import type { UptimeSeconds } from '#core/base/time.ts';
@@ -20,17 +21,18 @@ import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { timers } from '#core/model/timers.ts';
 import { type HostFacts, missingNetworksOf, type World } from '#core/model/world.ts';
 import { observeWithMasakari } from '#core/observe/observe.ts';
-import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../cli/command.ts';
-import { knownHosts, resolveHosts } from '../cli/host-arguments.ts';
-import type { OperatorContext } from '../cli/operator.ts';
-import { type Arguments, dryRunOption, type Options, requireHosts } from '../cli/options.ts';
-import { parseOptionalReason } from '../cli/override-arguments.ts';
-import { printToStdout } from '../cli/terminal.ts';
-import { lostEvacuationRefusal, lostNotificationText } from './return-lost.ts';
-import { type StartingHosts, takePowerStep } from './return-power.ts';
-import { previewReturn } from './return-preview.ts';
-import { askAboutQueues, isAcceptedByYes, type QueueQuestion } from './return-queue.ts';
-import { returnedText } from './return-result.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
+import { hasConsent } from '../../cli/consent.ts';
+import { knownHosts, resolveHosts } from '../../cli/host-arguments.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import { type Arguments, dryRunOption, type Options, requireHosts } from '../../cli/options.ts';
+import { parseOptionalReason } from '../../cli/override-arguments.ts';
+import { printToStdout } from '../../cli/terminal.ts';
+import { lostEvacuationRefusal, lostNotificationText } from './lost.ts';
+import { takePowerStep } from './power.ts';
+import { previewReturn } from './preview.ts';
+import { askAboutQueues, isAcceptedByYes, type QueueQuestion } from './queue.ts';
+import { returnedText } from './result.ts';
 
 /** The interval between attempts, and how long the command keeps trying for a host that is back. */
 const [retryIntervalMs, timeoutSeconds] = [5000, 600];
@@ -227,12 +229,12 @@ async function advance(
 }
 
 /** Asks once for all hosts that are to be power-cycled. Without consent, the command gives them up. */
-async function askForPowerCycles(all: readonly Progress[], { screen }: Call): Promise<void> {
+async function askForPowerCycles(all: readonly Progress[], call: Call): Promise<void> {
 	const hosts = all.filter((progress) => isOpen(progress) && progress.consent === 'wanted');
 	if (hosts.length === 0) return;
 	const names = hosts.map(({ host }) => host).join(', ');
-	const question = `Blocked in Ceph, and may still run duplicates of evacuated VMs: ${names}. Power-cycle without a shutdown? [y/N] `;
-	const hasAgreed = await screen?.confirm?.(question);
+	const question = `Blocked in Ceph, and may still run duplicates of evacuated VMs: ${names}. Power-cycle without a shutdown?`;
+	const hasAgreed = await hasConsent(call, { question, withoutTerminal: 'refuse' });
 	for (const progress of hosts) {
 		if (hasAgreed) progress.consent = 'given';
 		else

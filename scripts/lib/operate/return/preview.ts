@@ -5,10 +5,10 @@ import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { nameListText, networksText } from '#core/messages/text.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import { missingNetworksOf, type World } from '#core/model/world.ts';
-import type { Result } from '../cli/command.ts';
-import type { OperatorContext } from '../cli/operator.ts';
-import { type PowerStep, takePowerStep } from './return-power.ts';
-import { isAcceptedByYes, keptQueueWarning } from './return-queue.ts';
+import type { Result } from '../../cli/command.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import { type PowerStep, takePowerStep } from './power.ts';
+import { isAcceptedByYes, keptQueueWarning } from './queue.ts';
 
 const stepTexts: Readonly<Record<PowerStep['kind'], string>> = {
 	needless: 'is up, and would be returned to service if Nova and Masakari allow that.',

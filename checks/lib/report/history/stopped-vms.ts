@@ -1,11 +1,7 @@
 /** Adds to the outages what the records of downtime know: which VMs each has stopped, and the outages that have no other record. */
 
-import type { DowntimeRecord } from '#checks/model/downtime.ts';
-import { downPeriodsIn, isMomentary, periodsOf } from '#checks/report/downtime/periods.ts';
-import { withCurrentLists } from '#checks/report/downtime/records.ts';
-import { readDowntime } from '#checks/stored-downtime.ts';
-import type { Kv } from '#core/io/consul/kv.ts';
-import type { World } from '#core/model/world.ts';
+import type { DowntimeRecord } from '../../model/downtime.ts';
+import { downPeriodsIn, isMomentary, periodsOf } from '../downtime/periods.ts';
 
 /** The VMs of one outage. Other tools rely on its keys. */
 export interface StoppedVms {
@@ -16,12 +12,6 @@ export interface StoppedVms {
 	readonly running: number;
 	/** From the start of the outage until the last VM ran again. Null while one is down, or if none runs. */
 	readonly running_after_seconds: number | null;
-}
-
-/** Reads the records, and adds what the lists of VMs have shown since those were written. */
-export async function readCurrentDowntime(kv: Kv, world: Pick<World, 'stored' | 'now'>) {
-	const { records, unreadable } = await readDowntime(kv);
-	return { downtime: [...withCurrentLists(records, world).values()], unreadable };
 }
 
 /** Returns null if Nova has not listed the VMs. */

@@ -5,7 +5,7 @@ import { rekeyByHost } from '#core/model/host-match.ts';
 import { hostIdOf } from '#core/model/names.ts';
 import type { Stored } from '#core/model/world.ts';
 import { noteVmsInMaintenance } from '#core/vms/track/note-maintenances.ts';
-import type { OperatorContext } from '../cli/operator.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
 
 interface Circumstances {
 	/** All hosts of Consul, with which Nova's names are matched. */
