@@ -82,7 +82,7 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 		'said' in hold && `${'pause' in hold ? 'Pause' : 'Maintenance'} by ${overrideText(hold.said)}`,
 		'key' in hold && `The name of the key in Consul's KV is "${hold.key}"`,
 		'error' in hold && hold.error ? `Cause: ${hold.error}` : remedy.evidence,
-		localDisksText(host.local_disks),
+		localDisksText(host),
 		...others.map((other) => `Another obstacle: ${causeText(other)}`),
 	);
 	// After a notification an evacuation may be under way.

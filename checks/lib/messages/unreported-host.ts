@@ -49,7 +49,7 @@ export function unreportedHostWording(
 	const isHeard = holds.slice(1).some(({ gate }) => gate === 'heartbeat');
 	const evidence = sentences(
 		isHeard ? 'It sends heartbeats to Nova again' : progressText(progress),
-		localDisksText(facts.local_disks),
+		localDisksText(facts),
 	);
 	const host = { ...facts, ...situation };
 	const [note, fix] = [diskLossNote(host), recoverFix(host, { isOff: true })];
@@ -58,7 +58,7 @@ export function unreportedHostWording(
 	if (holds.length === 0 && progress.kind === 'fencing' && progress.error === reasons.noBmcEntry)
 		return {
 			summary,
-			evidence: sentences('fencing.yaml lists no BMC for it', localDisksText(facts.local_disks)),
+			evidence: sentences('fencing.yaml lists no BMC for it', localDisksText(facts)),
 			outlook: 'Not evacuating until you confirm that it is off: its VMs may still run.',
 			...repairOrCutPower('repair its links'),
 		};

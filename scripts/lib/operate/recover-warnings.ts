@@ -45,7 +45,7 @@ export function diskLossWarning({ host, name }: HostFacts, world: World): string
 	const cause = world.vms?.has(host) ? disksHold(host, world) : notQueried;
 	// The operator accepts the loss here, so no VM is left out.
 	const vms = vmsWithLocalDisk(host, world)
-		.map((vm) => vmNameText(vm))
+		.map((vm) => vmNameText(vm.name))
 		.join(', ');
 	return cause && `${name}: ${causeText(cause)}${vms && `: ${vms}`}.`;
 }

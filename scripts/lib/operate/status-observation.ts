@@ -5,8 +5,8 @@ import {
 	wrongNameFindings,
 } from '#checks/report/findings/protection/coverage.ts';
 import { inModeOfCloud } from '#checks/report/status/what-if.ts';
-import { evaluateHosts } from '#core/decide/host/evaluate.ts';
 import type { World } from '#core/model/world.ts';
+import { readServices } from '#core/observe/nova.ts';
 import {
 	checkWarningFindings,
 	criticalCheckFindings,
@@ -22,23 +22,23 @@ async function withVmsOfCutOffHosts<W extends World>(
 	world: W,
 	{ nova }: OperatorContext,
 ): Promise<W> {
-	const { services } = world;
-	const cutOff = [...evaluateHosts(world).values()].filter(
-		({ verdict, vector, incident }) =>
-			verdict === 'none' &&
-			!incident &&
-			Object.values(vector).some((health) => health === 'down' || health === 'left'),
+	const snapshots = Object.values(world.snapshots);
+	const lost = snapshots.flatMap(({ down, left }) => [...Object.keys(down), ...Object.keys(left)]);
+	const cutOff = [...new Set(lost)].filter((host) =>
+		snapshots.some(({ up }) => up[host] !== undefined),
 	);
-	if (!nova || !services?.ok || cutOff.length === 0 || cutOff.length > maxListedHosts) return world;
+	if (!nova || cutOff.length === 0 || cutOff.length > maxListedHosts) return world;
+	const services = world.services ?? (await readServices(nova, world));
+	if (!services.ok) return world;
 	const lists = await Promise.all(
-		cutOff.map(async ({ host }) => {
+		cutOff.map(async (host) => {
 			// Nova lists no VM of a host whose cell is down, and then lacks its service too.
 			const service = services.byHost.get(host);
 			const vms = service && (await nova.readVms(service.host));
 			return vms?.ok ? [[host, vms] as const] : [];
 		}),
 	);
-	return { ...world, vms: new Map([...lists.flat(), ...(world.vms ?? [])]) };
+	return { ...world, services, vms: new Map([...lists.flat(), ...(world.vms ?? [])]) };
 }
 
 /**

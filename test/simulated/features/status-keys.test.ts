@@ -4,10 +4,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { HostStatus } from '#checks/pipeline/host-status.ts';
 import { forget } from '#cli/operate/forget.ts';
+import { history } from '#cli/operate/history.ts';
 import { hosts } from '#cli/operate/hosts.ts';
 import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { returnHost } from '#cli/operate/return/command.ts';
 import { status } from '#cli/operate/status/command.ts';
+import { migrateLive } from '#cli/simulator/migration.ts';
 import { decodeValue } from '#core/schema/kv/entry.ts';
 import { statusFolder, writerKey } from '#core/schema/kv/report-keys.ts';
 import { startCloud } from './operated-cloud.ts';
@@ -47,6 +49,7 @@ test("a host's key follows its recovery, and those of the other hosts are not wr
 		verdict: 'recovery',
 		stage: 'reported',
 		held_by: {},
+		finding: { level: 'warning', code: 'host-reported' },
 		vms_down: 2,
 	});
 	await untilStage('evacuated');
@@ -72,6 +75,45 @@ test('a held host names its rule, and its key is not written again while the hol
 	const index = cloud.kv.readIndexOf('status');
 	await wait(600);
 	assert.equal(cloud.kv.readIndexOf('status'), index);
+});
+
+test('a host that waits for its power-off is held, its VMs may be down, and its outage keeps one date', async () => {
+	const { cloud, run, until, wait, statusOf } = await startPublishingCloud({ fencing: 'verify' });
+	cloud.networks.cut('n01', 30, 500);
+	await wait(300);
+	const { failed_at, stage, held_by, needs_operator, vms_down, vms_unconfirmed } =
+		statusOf('n01') ?? assert.fail();
+	assert.deepEqual(
+		[stage, held_by, needs_operator, vms_down, vms_unconfirmed],
+		['held', { fencing: 'its BMC reports power on' }, true, undefined, 2],
+	);
+	assert.match((await run(status)).text, /^2 VMs may be down\..*\nn01 [^\n]* on +2 down\? /s);
+	await until(() => statusOf('n01')?.stage === 'healthy');
+	const [outage] = JSON.parse((await run(history, '--json')).text).outages;
+	assert.deepEqual([outage.began_at, outage.stopped_vms.doubtful], [failed_at, 2]);
+});
+
+test('a host that runs without a network is degraded, and its finding follows what the operator does', async () => {
+	const { cloud, run, wait, own, statusOf } = await startPublishingCloud();
+	cloud.networks.cut('n01', 30, Infinity, ['tenant']);
+	await wait(200);
+	const { stage, finding } = statusOf('n01') ?? assert.fail();
+	assert.deepEqual([stage, finding?.code], ['degraded', 'left-alone']);
+	assert.match((await run(status)).text, /its VMs may be cut off.*Disable it in Nova/s);
+	cloud.nova.editService('n01', { isEnabled: false });
+	for (const vm of own) migrateLive(cloud.nova, vm, 'n02', 10);
+	await wait(60);
+	const { text } = await run(status);
+	assert.match(text, /n01 lost the tenant network: no VM runs there/);
+	assert.doesNotMatch(text, /Disable it/);
+});
+
+test('a network that no controller can read is unknown in every key', async () => {
+	const { cloud, wait, statusOf } = await startPublishingCloud();
+	for (const { name } of cloud.controllers) cloud.networks.cut(name, 30, Infinity, ['tenant']);
+	await wait(200);
+	const { networks, stage } = statusOf('n01') ?? assert.fail();
+	assert.deepEqual([networks['tenant'], stage], ['unknown', 'undecided']);
 });
 
 test('if the writer fails, another controller takes the keys over without a gap, and keeps them', async () => {

@@ -200,6 +200,25 @@ test('a page that is opened as a file outlasts the absence of that file', async 
 	await untilShown(page, '#problems', 'held-by-together');
 });
 
+test('the search finds a VM by its whole name, and filters the table of VMs', async (t) => {
+	const cloud = failedEvacuation.cloud ?? assert.fail();
+	const fullName = 'customer-billing-postgres-replica-eu-west-2';
+	const downVms = cloud.downVms.map((vm) => (vm.name === 'db' ? { ...vm, fullName } : vm));
+	const page = await open(t, { ...failedEvacuation, cloud: { ...cloud, downVms } });
+	await page.fill('#search', fullName);
+	assert.match(await visibleText(page, '#racks'), /r2-n7/);
+	assert.equal(await page.locator('#vms b').count(), 1);
+});
+
+test('a selected command outlasts the reload of a page that is opened as a file', async (t) => {
+	const page = await open(t, failedSwitch);
+	await page.locator('#problems code').first().selectText();
+	const selected = await page.evaluate('String(getSelection())');
+	await Promise.all([page.waitForEvent('load'), page.clock.fastForward(10_000)]);
+	assert.match(`${selected}`, /^hostmonitor /);
+	assert.equal(await page.evaluate('String(getSelection())'), selected);
+});
+
 test('without colour, a host in trouble still has a symbol and a word', async (t) => {
 	const page = await open(t, failedEvacuation, { forcedColors: 'active' });
 	assert.match(await visibleText(page, '#tile-r1-n1'), /^r1-n1\s+‖ held\s+●\s+●\s+×\s+on$/);

@@ -24,7 +24,7 @@ export const worstFirst = (findings: readonly Finding[]): Finding[] =>
 const hostSpecificFacts = [
 	...['name', 'controller', 'watch', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'],
 	'timing',
-	'local_disks',
+	...['local_disks', 'local_disk_ids'],
 	// The progress of a recovery that is stuck.
 	...['number', 'offs', 'readings'],
 ];

@@ -7,7 +7,7 @@ export const helpTexts = {
 	outage_hosts:
 		'Number of hosts that need an operator. Hosts that failed together share one series.',
 	vms_down:
-		'Number of VMs that ran when their host failed and are not known to run again, by state.',
+		'Number of VMs that ran when their host failed and are not known to run again, by state. Those that may still run are unknown.',
 	hosts_held: 'Number of failed hosts that are not evacuated, by the safety rule that holds them.',
 	incident_opened_timestamp_seconds:
 		'Unix time at which an incident was opened. Only incidents that are open or still need an operator have a series.',

@@ -14,6 +14,7 @@ import { causeText } from '#core/messages/hold-causes.ts';
 import type { Health } from '#core/model/health.ts';
 import { isOnlyObserved, type ShownHold } from '#core/model/hold.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
+import type { Vm } from '#core/model/openstack.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { downSinceMs, type ListedVm } from '#core/model/vm-list.ts';
@@ -87,8 +88,8 @@ export interface HostReport {
 	/** How many VMs ran when it failed, or run although it has lost a link. Null if Nova has not said. */
 	readonly vmCount: number | null;
 	readonly downVms: DownVmCount;
-	/** The names of the VMs whose data an evacuation may erase, as far as Nova has listed them. */
-	readonly vmsWithLocalDisk: readonly string[];
+	/** The VMs whose data an evacuation may erase, as far as Nova has listed them. */
+	readonly vmsWithLocalDisk: readonly Vm[];
 	/** Its findings, the worst first. */
 	readonly findings: readonly Finding[];
 	readonly outlook: Outlook;

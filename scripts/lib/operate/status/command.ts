@@ -190,7 +190,7 @@ export const status = defineCommand({
 		[
 			'Any problems follow: the critical ones first, and among those the ones that keep most VMs down. Each has a [code], which you can look up in the',
 			'runbook, docs/runbook.md. Each host that has a problem also gets a row, in which `3 down?` means',
-			'that Nova has yet to show whether 3 of its VMs run. The line',
+			'that 3 of its VMs may be down: the host is not yet fenced or reported, or Nova has yet to show them. The line',
 			'`capacity:` shows whether the VMs of a failed host would fit on the other hosts, and',
 			'is updated every 10 min. For the details of one host, run `hostmonitor explain HOST`.',
 		],

@@ -71,7 +71,13 @@ export function remedyFactsOf(
 ): Omit<HeldHostFacts, 'holds' | 'dead'> {
 	const { host, name, vector } = facts;
 	const atRisk = vmsWithLocalDisk(host, world);
-	const common = { name, ...(atRisk.length > 0 && { local_disks: atRisk }) };
+	const common = {
+		name,
+		...(atRisk.length > 0 && {
+			local_disks: atRisk.map((vm) => vm.name),
+			local_disk_ids: atRisk.map((vm) => vm.id),
+		}),
+	};
 	// `only`: the host is partly reachable, and only these networks are affected.
 	if (!isUpNowhere(vector)) return { ...common, only: affectedNetworksOf(vector) };
 	return {

@@ -232,10 +232,12 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 	// Of any other group, `worst` need not be among the hosts whose fencing is announced.
 	const isAnnounced = holdEnds.some(({ announced }) => announced);
 	const { outlook } = isAnnounced ? withHoldEndOutlook(wording, holdEnds) : wording;
-	const atRisk = members.flatMap(({ why }) => ('local_disks' in why && why.local_disks) || []);
+	const atRisk = members.flatMap(({ why }) =>
+		'local_disks' in why && why.local_disks?.length ? why : [],
+	);
 	const evidence = sentences(
 		wording.evidence,
-		atRisk.length > 0 && `On all these hosts, ${localDisksText(atRisk)}`,
+		atRisk.length > 0 && `On all these hosts, ${localDisksText(...atRisk)}`,
 	);
 	return { ...reworded(worst, { ...wording, evidence, outlook }), host: null, group };
 }
