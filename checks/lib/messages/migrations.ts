@@ -2,6 +2,7 @@
 
 import { capitalize, fixes, nameListText, shellQuote, vmNameText } from '#core/messages/text.ts';
 import { isHarmful, type MigratingVm, type MigrationStep } from '#core/model/migration.ts';
+import type { Situation } from '../model/finding.ts';
 import type { HostFindingFacts } from '../model/finding-facts.ts';
 import type { HeldHost } from './hold-remedies.ts';
 import {
@@ -45,32 +46,46 @@ const restoreDiskText = ({ id }: Names): string =>
 const rebootCommand = ({ id }: Names): string =>
 	`openstack server set --state active ${id} && openstack server reboot --hard ${id}`;
 
-/** A guest may still run on a host that is only cut off, and a request in its queue would undo the repair. */
-const onceOffText = ({ failed }: Names): string =>
-	`make sure that ${failed} is off, and that its queue is deleted (runbook: held-by-nova). Only then, run`;
+interface HostState {
+	readonly isBack?: boolean;
+	readonly hasSharedDisks?: boolean | undefined;
+}
 
-/** Returns the repair of a step, which begins in lower case, and its command if it ends with one. */
-function repairOf(step: MigrationStep, names: Names, { isBack = false, isHeld = false }) {
-	const { id, failed, other } = names;
-	const runs = (lead: string, fix: string) => ({ text: `${lead}: ${fix}`, fix });
-	if (step === 'live-from') return { text: removeGuestText(names) };
+/** Returns the repair of a harmful step. It begins in lower case. */
+function harmfulRepairOf(step: MigrationStep, names: Names, isHeld: boolean): string {
+	if (step === 'live-from') return removeGuestText(names);
 	if (step === 'revert-from')
-		return { text: `restart nova-compute on ${other}. ${capitalize(removeGuestText(names))}` };
-	if (step === 'copy-from')
-		return isHeld
-			? { text: `start ${failed}, which restores the disk. Or ${restoreDiskText(names)}` }
-			: { text: `stop the VM, and ${restoreDiskText(names)} Start the VM again.` };
+		return `restart nova-compute on ${names.other}. ${capitalize(removeGuestText(names))}`;
+	return isHeld
+		? restoreDiskText(names)
+		: `stop the VM, and ${restoreDiskText(names)} Start it again.`;
+}
+
+/** Returns the repair of VMs that are stuck in one step, and its command if it has one that is safe. */
+function stuckRepairOf(
+	step: MigrationStep,
+	vms: readonly MigratingVm[],
+	names: Names,
+	host: HostState,
+) {
+	const { id, failed, other } = names;
 	if (step === 'copy-to')
 		return {
 			text: `reset nothing while ${other} copies the disk. If the VM ends in ERROR there, reboot it hard. Otherwise another alert follows.`,
 		};
-	if (isBack)
-		return runs(
-			`only if \`virsh domstate ${id}\` finds no guest on ${failed} or ${other}, run`,
-			rebootCommand(names),
-		);
-	const evacuation = `${resetCommand(id)} && ${evacuateCommand(id)}`;
-	return runs(onceOffText(names), step === 'arrived' ? evacuation : rebootCommand(names));
+	const isEvacuated = step === 'arrived' && !host.isBack;
+	const fix = isEvacuated ? `${resetCommand(id)} && ${evacuateCommand(id)}` : rebootCommand(names);
+	// A guest may still run on a host that is only cut off, and a request in its queue would undo the repair.
+	const condition = host.isBack
+		? `only if \`virsh domstate ${id}\` finds no guest on ${failed} or ${other}`
+		: `make sure that ${failed} is off, and that its queue is deleted. Only then`;
+	// The other host has removed its own copy of a local disk.
+	const mayLackDisk =
+		step !== 'copied-from' && !host.hasSharedDisks && vms.some((vm) => vm.has_own_disk);
+	if (!mayLackDisk) return { text: `${condition}, run: ${fix}`, fix };
+	return {
+		text: `a local disk is now only on ${failed}: follow the runbook. For a shared disk, ${condition}, run: ${fix}`,
+	};
 }
 
 function namesOf(vms: readonly MigratingVm[], failed: string): Names {
@@ -79,14 +94,16 @@ function namesOf(vms: readonly MigratingVm[], failed: string): Names {
 	return { id, failed, other: nameListText(others) };
 }
 
-/** Returns one repair for each step in which these VMs are. */
+/** Returns one repair for each step in which these VMs are. `isHeld`: they have not been evacuated. */
 const repairsOf = (
 	vms: readonly MigratingVm[],
 	failed: string,
-	state: Parameters<typeof repairOf>[2],
+	host: HostState & { readonly isHeld?: boolean },
 ) =>
-	[...Map.groupBy(vms, ({ step }) => step)].map(([step, alike]) =>
-		repairOf(step, namesOf(alike, failed), state),
+	[...Map.groupBy(vms, ({ step }) => step)].map(([step, alike]): { text: string; fix?: string } =>
+		isHarmful({ step })
+			? { text: harmfulRepairOf(step, namesOf(alike, failed), !!host.isHeld) }
+			: stuckRepairOf(step, alike, namesOf(alike, failed), host),
 	);
 
 const joined = (repairs: readonly { readonly text: string }[]): string =>
@@ -105,43 +122,53 @@ export const migratingVmsText = (vms: readonly MigratingVm[], failed: string): s
 		vms.length > 5 && `For the other ${vms.length - 5}, run: hostmonitor vms`,
 	);
 
-/** The repair of the VMs of a host that is held or back, as a command prints it. */
-export const markedVmsRepair = (
+/** The repair of marked VMs, as a command prints it. */
+export function markedVmsRepair(
 	vms: readonly MigratingVm[],
 	failed: string,
-	isBack = false,
-): string => capitalize(joined(repairsOf(vms, failed, { isBack, isHeld: !isBack })));
-
-/** The step of `restart-vms` for one marked VM. */
-export function markedVmStep(vm: MigratingVm, failed: string, { isBack = false } = {}): string {
-	const repair = markedVmsRepair([vm], failed, isBack);
-	if (!isHarmful(vm)) return repair;
-	return `${repair} Only then, run \`${fixes.acknowledge({ name: failed })}\`, and this command again.`;
+	host: HostState = {},
+): string {
+	const repair = capitalize(joined(repairsOf(vms, failed, { ...host, isHeld: !host.isBack })));
+	return host.isBack || !vms.some(isHarmful) ? repair : `Power ${failed} off. ${repair}`;
 }
 
-/** The remedy of `held-by-migration`. A host that still runs, and the source of a revert, may complete the move. */
+const acknowledgeFix = (name: string): string => `${fixes.acknowledge({ name })} --yes`;
+
+/** The step of `restart-vms` for one marked VM. */
+export function markedVmStep(vm: MigratingVm, failed: string, host: HostState): string {
+	const repair = markedVmsRepair([vm], failed, host);
+	if (!isHarmful(vm)) return repair;
+	return `${repair} Only then, run \`${acknowledgeFix(failed)}\`, and this command again.`;
+}
+
+/**
+ * The remedy of `held-by-migration`. A host that still runs, and the source of a revert, may complete the
+ * move. The power-off comes before the repair, because a host that runs could begin its next migration.
+ */
 export function migrationRemedy(vms: readonly MigratingVm[], host: HeldHost) {
-	const repair = joined(repairsOf(vms, host.name, { isHeld: true }));
+	const { name } = host;
 	const mayEnd =
 		host.only || host.sendsHeartbeats || vms.some(({ step }) => step === 'revert-from');
-	const ifOff = host.needsIsOff ? 'you have seen that it has no power' : 'it is off';
-	const step = `${mayEnd ? 'wait while Nova goes on. Otherwise ' : ''}${repair} Power ${host.name} off. Only once ${ifOff}`;
+	const isRestoredByBoot = vms.every((vm) => vm.step === 'copy-from' && !vm.needs_operator);
+	const boot = isRestoredByBoot ? `start ${name}, which restores the disk. Otherwise ` : '';
+	const repair = markedVmsRepair(vms, name).replace(/^Power/, 'power');
+	const ifOff = host.needsIsOff ? `you have seen that ${name} has no power` : `${name} is off`;
+	const step = `${mayEnd ? 'wait while Nova goes on. Otherwise ' : boot}${repair} Only once ${ifOff}`;
 	return {
 		cause: 'Nova was migrating a VM',
-		evidence: migratingVmsText(vms, host.name),
+		evidence: migratingVmsText(vms, name),
 		...run(`${step}${diskLossNote(host)}`, recoverFix({ ...host, needsYes: true })),
 	};
 }
 
-function interruptedWording({
-	name,
-	marks,
-	back,
-}: HostFindingFacts['migration-interrupted']): Wording {
+function interruptedWording(
+	{ name, marks, back }: HostFindingFacts['migration-interrupted'],
+	{ hasSharedDisks }: Situation,
+): Wording {
 	// `acknowledge` ends the marks of harmful steps first, so those are repaired first.
 	const harmful = marks.filter(isHarmful);
 	const evidence = migratingVmsText(marks, name);
-	const acknowledge = fixes.acknowledge({ name });
+	const acknowledge = acknowledgeFix(name);
 	if (harmful.length > 0) {
 		const mayRunTwice = harmful.some(({ step }) => step !== 'copy-from');
 		const fix = back ? `${acknowledge} && ${fixes.restartVms({ name })}` : acknowledge;
@@ -153,13 +180,13 @@ function interruptedWording({
 			details: 'Two guests of one VM corrupt its disk. If you have found two, check that disk.',
 		};
 	}
-	const repairs = repairsOf(marks, name, { isBack: !!back });
+	const repairs = repairsOf(marks, name, { isBack: !!back, hasSharedDisks });
 	return {
 		summary: `${name} failed during a migration: ${vmsText(marks.length, 'stuck without a guest')}`,
 		evidence,
 		outlook: 'No evacuation helps them, and hostmonitor does not reset them.',
 		next: joined(repairs),
-		fix: repairs.length === 1 && repairs[0] && 'fix' in repairs[0] ? repairs[0].fix : null,
+		fix: (repairs.length === 1 && repairs[0]?.fix) || null,
 		details: `After a live migration, check the VM's ports and volumes. This alert ends once Nova has started the VMs. If they work without that, run: ${acknowledge}`,
 	};
 }

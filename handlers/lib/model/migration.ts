@@ -44,6 +44,8 @@ export const markedVmShape = shape.object({
 	/** Nova's status of the VM, and its host if that is not the failed one. */
 	status: shape.text,
 	on: shape.optional(shape.name),
+	/** It has a disk that is no volume, which may now be on the failed host alone. */
+	has_own_disk: shape.optional(shape.boolean),
 	/** When the step was interrupted. */
 	since: shape.epochMs,
 	/**
@@ -108,6 +110,7 @@ export function markFactsOf(vm: Vm, record: Migration | undefined, host: string)
 	return {
 		...{ id, name, status },
 		...(project && { project }),
+		...(mayHaveLocalDisk(vm) && { has_own_disk: true }),
 		...(other && { other }),
 		...(record && { record: record.id }),
 		...(on !== host && { on }),
@@ -115,4 +118,7 @@ export function markFactsOf(vm: Vm, record: Migration | undefined, host: string)
 }
 
 /** A VM in a harmful step, with or without a stored mark. */
-export type MigratingVm = Pick<MarkedVm, 'id' | 'name' | 'step' | 'other' | 'record'>;
+export type MigratingVm = Pick<
+	MarkedVm,
+	'id' | 'name' | 'step' | 'other' | 'record' | 'has_own_disk' | 'needs_operator'
+>;

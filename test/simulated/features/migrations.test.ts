@@ -120,7 +120,7 @@ test('without fencing the host is evacuated, and gets a page in place of its all
 		[],
 	);
 	await lab.destroyGuest('db', 's1');
-	assert.ok((await lab.run('acknowledge')).ok);
+	assert.ok((await lab.run('acknowledge', ['--yes'])).ok);
 	await untilAllClear(lab);
 });
 
@@ -205,3 +205,47 @@ test("an owner's reboot of a stopped VM on a dead host makes that VM count as do
 	await lab.request('db', 'reboot');
 	assert.match((await lab.run('vms')).text, /\bdb\b/);
 });
+
+test('a reset during the hold keeps the mark of an unfinished disk through the boot, which then restores nothing', async () => {
+	const lab = await open('host');
+	await crashIn('copy-disk', lab, () => lab.migrate('db', 'cold', 's1'));
+	await untilPage(lab, 'held-by-migration');
+	requestOnVm(lab.cloud.nova, dbOf(lab), 'resetToActive', 'admin');
+	await wait(lab, 120);
+	await lab.start();
+	await wait(lab, 600);
+	assert.match((await untilPage(lab, 'migration-interrupted')).text, /unfinished disk/);
+	assert.deepEqual(await readGuests(lab), ['']);
+});
+
+test('a later migration does not end the mark of a guest that has switched', async () => {
+	const lab = await open('host');
+	lab.cloud.nova.resumesVms = true;
+	const release = await crashIn('switched', lab, () => lab.migrate('db', 'live', 's1'));
+	await untilPage(lab, 'held-by-migration');
+	release();
+	await lab.start();
+	await untilGuests(lab, 'n1,s1');
+	await wait(lab, 30);
+	await lab.migrate('db', 'live', 's2');
+	await wait(lab, 600);
+	assert.match((await lab.hostmonitor('status')).text, /CRITICAL.*\[migration-interrupted\]/);
+	assert.match((await lab.run('acknowledge')).text, /add --yes/);
+});
+
+for (const [place, to] of [
+	['host', 's1'],
+	['s1', 'n1'],
+] as const)
+	test(`a migration to ${to} is found although its host has rebooted before Nova has answered`, async () => {
+		const lab = await open(place);
+		const { nova } = lab.cloud;
+		const release = await crashIn('switched', lab, () => lab.migrate('db', 'live', to));
+		release();
+		nova.isAway = true;
+		await wait(lab, 40);
+		await lab.start();
+		await lab.until('the return', async () => (await lab.readList())?.back_at);
+		nova.isAway = false;
+		await untilPage(lab, 'migration-interrupted');
+	});

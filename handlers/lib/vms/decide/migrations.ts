@@ -12,7 +12,12 @@ import {
 	stuckStepOf,
 } from '../../model/migration.ts';
 import type { Migration, Vm } from '../../model/openstack.ts';
-import { isInMigration, vmConditionOf, wasRunning } from '../../model/vm-condition.ts';
+import {
+	isInMigration,
+	mayHaveLocalDisk,
+	vmConditionOf,
+	wasRunning,
+} from '../../model/vm-condition.ts';
 import {
 	awaitsListing,
 	earliestNovaDateMs,
@@ -36,6 +41,10 @@ const isRolledBack = ({ status }: Migration): boolean => ['failed', 'cancelled']
 /** Whether a record may have changed in this outage. A host that has booted unseen has done so before its VMs were stopped. */
 const isRecent = ({ createdAt = Infinity, updatedAt = createdAt }: Migration, list: VmList) =>
 	updatedAt >= earliestNovaDateMs(list) - Math.max(0, list.at - (list.stopped_after ?? list.at));
+
+/** A host may be back before any reading has seen its migrations. Those that begin later are not of its outage. */
+const isOfOutage = (record: Migration | undefined, { back_at }: VmList): boolean =>
+	back_at === undefined || (record?.createdAt ?? Infinity) <= back_at;
 
 const endedStatuses = ['completed', 'reverted', 'error', 'failed', 'cancelled'];
 
@@ -67,49 +76,63 @@ interface Evidence extends Circumstances {
 }
 
 /**
- * Whether only a record still shows a live migration that this outage has interrupted, because the VM lost
- * its task before any mark was stored, or KV has lost the mark. A reset leaves the record `running`. A boot
- * sets `error`, but so do harmless failures: that counts only if we have not seen the VM while its host was down.
+ * Returns the harmful step that only a record still shows, because the VM lost its task before any mark was
+ * stored, or KV has lost the mark. A reset leaves the record open. A boot sets that of a live migration to
+ * `error`, but so do harmless failures: that counts only if we have not seen the VM while its host was down.
  */
-function hasLostItsTask(vm: Vm, { records }: MovingVm, { list, vms }: Evidence): boolean {
+function lostStepOf(vm: Vm, { records }: MovingVm, { list, vms }: Evidence): MigrationStep | null {
 	const move = records.find((record) => !isEvacuation(record));
-	if (move?.type !== 'live-migration' || move.from !== list.name || !move.to) return false;
-	const hasArrived = move === records[0] && vm.host === move.to;
-	if (hasArrived || vm.task === 'migrating' || !isRecent(move, list)) return false;
+	if (move?.from !== list.name || !move.to || isInMigration(vm) || !isRecent(move, list))
+		return null;
+	const isEvacuated = move !== records[0];
+	if (move.type !== 'live-migration')
+		return isEvacuated && move.status === 'migrating' && mayHaveLocalDisk(vm) ? 'copy-from' : null;
+	if (!isEvacuated && vm.host === move.to) return null;
 	const hasBootedUnseen = awaitsListing(list) && list.back_at !== undefined;
 	const isListed = vms.some(({ id }) => id === vm.id);
-	return move.status === 'running' || (move.status === 'error' && hasBootedUnseen && isListed);
+	const isLost =
+		move.status === 'running' || (move.status === 'error' && hasBootedUnseen && isListed);
+	return isLost ? 'live-from' : null;
 }
 
 /** Returns the step that Nova shows now, if the host's failure has interrupted it. */
 function stepOf(vm: Vm, { records: [record] }: MovingVm, evidence: Evidence): MigrationStep | null {
 	const { list, vms, reading, recovery } = evidence;
-	if (list.back_at !== undefined) return null;
+	if (!isOfOutage(record, list)) return null;
 	const harmful = vm.host === list.name && harmfulStepOf(vm, record);
 	if (harmful) return harmful;
 	if (!record || isEvacuation(record) || !wasRunning(vm)) return null;
-	// A host whose nova-compute still works may complete the move.
-	if (vm.host !== list.name)
-		return reading.service.isUp ? null : stuckStepOf(vm, record, list.name);
+	if (vm.host !== list.name) {
+		// A copy can take hours, and goes on while the failed host's nova-compute works.
+		const goesOn = reading.service.isUp && ['running', 'migrating'].includes(record.status);
+		return goesOn ? null : stuckStepOf(vm, record, list.name);
+	}
 	// A VM that has come earlier is among the host's VMs, and is evacuated with them.
 	const isUnlisted = !vms.some((listed) => listed.id === vm.id && isDown(listed));
-	return record.to === list.name && recovery !== 'none' && isUnlisted ? 'arrived' : null;
+	const isLate = recovery !== 'none' && list.back_at === undefined;
+	return record.to === list.name && isLate && isUnlisted ? 'arrived' : null;
 }
 
-/** Whether Nova itself has completed a harmful step, or has undone it. A reset or a boot does neither for a live migration. */
-function isHarmOver({ step }: MarkedVm, vm: Vm, [newest]: readonly Migration[], list: VmList) {
-	if (!newest || isEvacuation(newest) || harmfulStepOf(vm, newest)) return false;
+/** Whether Nova itself has completed a harmful step, or has undone it. A reset and a later migration do neither. */
+function isHarmOver(mark: MarkedVm, vm: Vm, records: readonly Migration[], list: VmList): boolean {
+	const own = records.find(({ id }) => id === (mark.record ?? id));
+	if (!own || isEvacuation(own)) return false;
+	if (mark.step === 'live-from' && (isRolledBack(own) || own.status === 'completed'))
+		return vm.host !== list.name || isRolledBack(own);
+	if (own !== records[0] || harmfulStepOf(vm, own)) return false;
 	if (vm.host !== list.name) return true;
-	// When nova-compute starts, it gives the disk its name back.
-	if (step === 'copy-from') return list.back_at !== undefined && vm.status !== 'ERROR';
-	return step === 'live-from' && isRolledBack(newest);
+	// When nova-compute starts, it gives the disk its name back, but only if the VM still has its task.
+	const hasBooted = list.back_at !== undefined && !mark.needs_operator && vm.status !== 'ERROR';
+	return mark.step === 'copy-from' && hasBooted;
 }
 
 /** Whether a VM that was stuck has a guest. A reset alone makes it `ACTIVE`, and starts none. */
 function hasGuestAgain({ since }: MarkedVm, vm: Vm, { records: [newest], log = [] }: MovingVm) {
 	if (isStartedSince(log, since) || (vm.arrivedAt ?? 0) >= since) return true;
-	if (newest?.type !== 'live-migration') return false;
-	return vm.host === newest.to || isRolledBack(newest) || newest.status === 'error';
+	// A source that gives up before it has stopped the guest leaves the VM as it was.
+	const hasFailed =
+		!!newest && vm.host === newest.from && (isRolledBack(newest) || newest.status === 'error');
+	return hasFailed || (newest?.type === 'live-migration' && vm.host === newest.to);
 }
 
 /** Returns what is kept of a mark that has ended. */
@@ -122,13 +145,15 @@ function withoutStep(mark: MarkedVm, vm: Vm, moving: MovingVm, evidence: Evidenc
 	if (isHarmful(mark)) {
 		if (isHarmOver(mark, vm, moving.records, list)) return null;
 		// The host was only cut off, and goes on with the migration.
-		const goesOn = vm.host === list.name && harmfulStepOf(vm, moving.records[0]) !== null;
+		const [newest] = moving.records;
+		const isOwn = !newest || isMarkOf(mark, { id: vm.id, record: newest.id });
+		const goesOn = isOwn && vm.host === list.name && harmfulStepOf(vm, newest) !== null;
 		return goesOn ? mark : { ...mark, needs_operator: true };
 	}
 	if (vms.some((listed) => listed.id === vm.id && isDown(listed))) return null;
 	const condition = vmConditionOf(vm);
 	const isAtRest = !vm.task && (vm.host !== list.name || list.back_at !== undefined);
-	if (isAtRest && condition === 'running' && hasGuestAgain(mark, vm, moving))
+	if (isAtRest && ['running', 'paused'].includes(condition) && hasGuestAgain(mark, vm, moving))
 		return ended(mark, 'running');
 	// A host that is back in time, an evacuation or a reboot may still start the VM.
 	const isInWork =
@@ -165,14 +190,16 @@ function markAfter(last: MarkedVm | undefined, moving: MovingVm, evidence: Evide
 	const step = stepOf(vm, moving, evidence);
 	if (last) {
 		const [{ on: _, ...kept }, { status, on }] = [last, facts];
-		if (step) return withDelay({ ...kept, ...facts, step }, evidence);
+		// A further migration does not answer what has become of an earlier one.
+		const isReplaced =
+			isMarkOf(last, facts) || !isHarmful(last) || isHarmOver(last, vm, records, list);
+		if (step && isReplaced) return withDelay({ ...kept, ...facts, step }, evidence);
 		return withoutStep({ ...kept, status, ...(on && { on }) }, vm, moving, evidence);
 	}
 	if (step)
 		return withDelay({ ...facts, step, since: interruptedAt(step, vm, evidence) }, evidence);
-	return hasLostItsTask(vm, moving, evidence)
-		? ({ ...facts, step: 'live-from', since: list.at, needs_operator: true } as const)
-		: null;
+	const lost = lostStepOf(vm, moving, evidence);
+	return lost && { ...facts, step: lost, since: list.at, needs_operator: true };
 }
 
 /** Returns a list's marks after a reading, and whether Nova's records must be read again. */
@@ -192,10 +219,12 @@ export function migrationsAfter(evidence: Evidence): Pick<VmList, 'migrations' |
 			? marks.flatMap((one) => (one === last ? (mark ?? []) : one))
 			: [...marks, ...(mark ? [mark] : [])];
 	}
-	// Until Nova has the host down, it accepts new moves. An owner can revert a resize at any time.
-	const mayGoOn = ({ vm }: MovingVm) =>
-		!!vm && (isInMigration(vm) || vm.status === 'VERIFY_RESIZE');
-	const mayBegin = reading.service.isUp || byId.values().some(mayGoOn);
-	const isOpen = !isComplete || (list.back_at === undefined && mayBegin);
+	const isAway = list.back_at === undefined;
+	// While the host is down, an owner can revert a resize at any time.
+	const mayGoOn = ({ vm, records: [record] }: MovingVm) =>
+		!!vm &&
+		(isInMigration(vm) ? isOfOutage(record, list) : isAway && vm.status === 'VERIFY_RESIZE');
+	// Until Nova has the host down, it accepts new moves.
+	const isOpen = !isComplete || (isAway && reading.service.isUp) || byId.values().some(mayGoOn);
 	return { ...(marks.length > 0 && { migrations: marks }), ...(isOpen && { may_migrate: true }) };
 }

@@ -251,5 +251,8 @@ export async function readVms(
 	for (const [id, vm] of await readEach(replayed, nova.readVm, context))
 		if (vm) elsewhere.set(id, vm);
 	const migrations = await readMigrations(list, onHost.value, allRecords, context);
+	// Only a first reading takes a record of a boot for an interrupted migration.
+	if (isFirstReading && list.back_at !== undefined && migrations?.isComplete === false)
+		return failed({ ok: false, error: `Nova does not list the migrations of ${name}` });
 	return { ok: true, value: { ...reading, logs, ...(migrations && { migrations }) } };
 }

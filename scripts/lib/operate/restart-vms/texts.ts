@@ -98,7 +98,7 @@ function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 			? `an evacuation may have left a guest of it behind. ${strayGuestStep(step.strayGuest.guest, step.strayGuest.source)}, and this command again.`
 			: '',
 		marked: step.marked
-			? `the failure of ${step.marked.source} has interrupted its ${interruptedStepText(step.marked.mark, step.marked.source)}. ${markedVmStep(step.marked.mark, step.marked.source, { isBack: of.list.back_at !== undefined })}`
+			? `the failure of ${step.marked.source} has interrupted its ${interruptedStepText(step.marked.mark, step.marked.source)}. ${markedVmStep(step.marked.mark, step.marked.source, { isBack: of.list.back_at !== undefined, hasSharedDisks: plan.world.settings.hasSharedDisks })}`
 			: '',
 		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed the duplicate. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
 		'stray-bindings': step.strayBindings ? strayBindingsText({ id, host }, step.strayBindings) : '',

@@ -211,7 +211,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/start n\d\d, which restores the disk/,
 		(task) => tryToStart(task).then(() => powerOffIfStillDown(task)),
 	],
-	[/stop the VM|reset nothing while|Start the VM again/, () => {}],
+	[/stop the VM|reset nothing while|Start it again|a local disk is now only on/, () => {}],
 	[/replace the VM's directory/, restoreDisks],
 	[/its queue is deleted/, deleteQueues],
 	[
