@@ -4,7 +4,7 @@
  */
 
 import { causeText } from '#core/messages/hold-causes.ts';
-import { nameListText, networksText, overrideText } from '#core/messages/text.ts';
+import { nameListText, networksText, overrideText, timeText } from '#core/messages/text.ts';
 import { type Hold, isOnlyObserved } from '#core/model/hold.ts';
 import type { WithheldRecovery } from '#core/model/incident.ts';
 import type { Situation } from '../model/finding.ts';
@@ -61,7 +61,7 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 	const host = { ...facts, ...situation };
 	const summary = heldSummary(host, holds);
 	const hold = holds.find(({ gate }) => gate === 'alive') ?? holds[0];
-	if (!hold) return { summary, outlook: 'Not evacuating.', next: 'nothing.' };
+	if (!hold) return { summary, outlook: 'Not evacuating.', next: 'nothing.', step: 'check-host' };
 	const { until, cause = causeText(hold), ...remedy } = remedyFor(host, hold);
 	// The other controllers usually vote no because of the same hold.
 	// Heartbeats rule out the switch that the storm gate suspects.
@@ -82,6 +82,8 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 		'said' in hold && `${'pause' in hold ? 'Pause' : 'Maintenance'} by ${overrideText(hold.said)}`,
 		'key' in hold && `The name of the key in Consul's KV is "${hold.key}"`,
 		'error' in hold && hold.error ? `Cause: ${hold.error}` : remedy.evidence,
+		host.powered_off_at !== undefined &&
+			`hostmonitor sent it a power-off at ${timeText(host.powered_off_at)}, after its block in Ceph`,
 		localDisksText(host),
 		...others.map((other) => `Another obstacle: ${causeText(other)}`),
 	);

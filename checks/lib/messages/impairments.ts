@@ -23,7 +23,7 @@ export const unfenceableWording = (
 	summary: `No controller can ${canBlock ? 'power off' : 'fence'} ${isAll ? 'any host' : others.length > 0 ? countText(others.length + 1, 'host') : first.host}`,
 	evidence: sentences(`Host: ${first.host}`, first.evidence, alsoFoundText(others)),
 	outlook: canBlock
-		? 'This stops no VM. Such a host would be blocked in Ceph if it failed, and its old VMs could keep running.'
+		? "This stops no VM. Such a host would be put on Ceph's blocklist if it failed, and its old VMs could keep running."
 		: `This stops no VM. ${isAll ? noneActs : 'Such a host would not be evacuated if it failed.'}`,
 	next:
 		others.length > 0 && first.next !== listBmcStep

@@ -49,5 +49,6 @@ export function leftAloneWording(
 				: 'Not evacuating: by your matrix file, the loss of these networks is no reason for that.',
 		next: mayGetVms ? `${check} ${disable}` : check,
 		details: situation.vms === 0 ? '' : `If the repair takes time, move the VMs away from ${name}.`,
+		step: unservedVms.length > 0 ? 'repair-link-of-destination' : 'repair-link',
 	};
 }

@@ -2,10 +2,11 @@
 
 import { capitalize, countText, type Message, shellQuote } from '#core/messages/text.ts';
 import { timers } from '#core/model/timers.ts';
-import type { VmList } from '#core/model/vm-list.ts';
+import { movedVmsOf, type VmList } from '#core/model/vm-list.ts';
 import { groupNamesText } from './groups.ts';
 import { ensureOffStep, sentences } from './parts.ts';
 import { keptQueueStep } from './queues.ts';
+import { elapsedText } from './recovery-summary.ts';
 import { vmOutcomeText, vmsRunText } from './vms.ts';
 
 /** A host that its recovery has left out of service. */
@@ -28,10 +29,21 @@ export interface ReturnFacts {
 	readonly returnsHosts: boolean;
 	/** The VMs of the hosts that are back. */
 	readonly vms: readonly (VmList | undefined)[];
+	/** The VMs of the others. */
+	readonly vmsOfDownHosts: readonly (VmList | undefined)[];
 }
 
 export const autoReturnText = (which: string): string =>
 	`hostmonitor returns ${which} within ${timers.autoReturnDelay / 60} min, unless it is in maintenance.`;
+
+/** Counts the VMs that have left hosts which are still down, and says how long the last one took. */
+function movedVmsText(lists: ReturnFacts['vmsOfDownHosts']): string {
+	const moved = lists.filter((list) => movedVmsOf(list).length > 0);
+	if (moved.length === 0) return '';
+	const tookMs = Math.max(...moved.map((list) => (list?.running_at ?? Infinity) - (list?.at ?? 0)));
+	const took = tookMs < Infinity ? `, within ${elapsedText(tookMs)} of the failure` : '';
+	return `Nova has shown ${countText(moved.flatMap(movedVmsOf).length, 'VM')} running on other hosts${took}.`;
+}
 
 /** A longer list of hosts gets a placeholder, because the message would be cut within its command. */
 const maxHostsLength = 700;
@@ -39,10 +51,19 @@ const maxHostsLength = 700;
 /** Completes a text with what has become of the VMs, and with the step that returns hosts to service. */
 export function withReturnStep(
 	head: string,
-	{ unreturned, unreported, hasFencing, deletesQueues, returnsHosts, vms }: ReturnFacts,
+	{
+		unreturned,
+		unreported,
+		hasFencing,
+		deletesQueues,
+		returnsHosts,
+		vms,
+		vmsOfDownHosts,
+	}: ReturnFacts,
 ): Message {
 	const text = sentences(
 		head,
+		movedVmsText(vmsOfDownHosts),
 		unreturned.length === 0
 			? vmsRunText(vms, 'On the hosts that are up again')
 			: vmOutcomeText(vms),

@@ -71,7 +71,7 @@ function strayGuestsWording({
 	}
 	const wording = {
 		outlook: 'Nova never stops such a guest. hostmonitor neither starts nor evacuates these VMs.',
-		next: `${look}. If Nova has the VM on another host, remove that guest with \`virsh destroy\`. Only then, run: ${fix}`,
+		next: `${look}. If Nova has the VM on another host${deleted.length > 0 ? ', or has deleted it' : ''}, remove that guest with \`virsh destroy\`. Only then, run: ${fix}`,
 		fix,
 		details: sentences(
 			'Two guests of one VM corrupt its disk. If you have found two, check that disk.',

@@ -11,6 +11,7 @@ import {
 	downVmsText,
 	localDisksText,
 	recoverFix,
+	recoverStep,
 	run,
 	seenOffText,
 	sentences,
@@ -53,8 +54,11 @@ export function unreportedHostWording(
 	);
 	const host = { ...facts, ...situation };
 	const [note, fix] = [diskLossNote(host), recoverFix(host, { isOff: true })];
-	const repairOrCutPower = (repair: string) =>
-		run(`${repair}. Or cut the host's power. ${seenOffText(name)}${note}`, fix);
+	const step = recoverStep(host, { isOff: true });
+	const repairOrCutPower = (repair: string) => ({
+		...run(`${repair}. Or cut the host's power. ${seenOffText(name)}${note}`, fix),
+		step,
+	});
 	if (holds.length === 0 && progress.kind === 'fencing' && progress.error === reasons.noBmcEntry)
 		return {
 			summary,
@@ -74,12 +78,12 @@ export function unreportedHostWording(
 	if (progress.kind === 'attempt' || progress.proven) {
 		const api = progress.kind === 'fencing' && progress.nova ? "Nova's API" : 'masakari-api';
 		const next = `if this lasts, check ${api}, and fix that cause.`;
-		return { summary, evidence, outlook: 'hostmonitor keeps trying.', next };
+		return { summary, evidence, outlook: 'hostmonitor keeps trying.', next, step: 'check-host' };
 	}
 	if (progress.mode === 'verify' && progress.error === reasons.bmcOn) {
 		const outlook = 'With fencing.mode verify, hostmonitor waits until it is off.';
-		const next = `unless its VMs work, power ${name} off. Only if its BMC then fails, and you have seen that it has no power${note}, run: ${fix}`;
-		return { summary, evidence, outlook, next };
+		const next = `unless its VMs work, power ${name} off, and keep it off. Only if its BMC then fails, and you have seen that it has no power${note}, run: ${fix}`;
+		return { summary, evidence, outlook, next, step };
 	}
 	const outlook = 'Not evacuating until it is proven off. hostmonitor keeps trying.';
 	return { summary, evidence, outlook, ...repairOrCutPower('if this lasts, repair its BMC') };

@@ -232,8 +232,9 @@ export function failedVmsText(entries: readonly string[]): string {
 }
 
 /**
- * Summarises a recovery: `12 of 14 VMs are ACTIVE in Nova, 2 failed: db-3 (No valid host was found.), …`
- * A VM is ACTIVE also if it does not boot, or if each of its writes fails.
+ * Summarises a recovery: `12 of 14 VMs have recovered, 2 failed: db-3 (No valid host was found.), …`
+ * A VM is ACTIVE also if it does not boot, or if each of its writes fails. So Nova's word is used only
+ * once all count as running: it also has those ACTIVE that are down on a failed or blocked host.
  */
 export function vmRecoveryText({ total, running, failed, why: failureReasons }: VmCount): string {
 	if (total === 0) return 'it had no running VMs';
@@ -242,5 +243,7 @@ export function vmRecoveryText({ total, running, failed, why: failureReasons }: 
 		failed > 0
 			? `, ${failed} failed: ${failedVmsText(failureReasons.slice(0, failed))}${more}`
 			: '';
-	return `${running} of ${countText(total, 'VM')} ${running === 1 || total === 1 ? 'is' : 'are'} ACTIVE in Nova${failures}`;
+	const [is, has] = running === 1 || total === 1 ? ['is', 'has'] : ['are', 'have'];
+	const state = running < total ? `${has} recovered` : `${is} ACTIVE in Nova`;
+	return `${running} of ${countText(total, 'VM')} ${state}${failures}`;
 }

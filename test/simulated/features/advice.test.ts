@@ -58,7 +58,10 @@ test('with verify, the page asks for a power-off, which is noticed within 90 s',
 	const { cloud, wait, events } = await startCloud({ fencing: 'verify' });
 	cloud.machine('n01').fail('hung', 20);
 	await wait(900);
-	assert.match(events[0]?.text ?? '', /power n01 off\. Only if its BMC then fails/);
+	assert.match(
+		events[0]?.text ?? '',
+		/power n01 off, and keep it off\. Only if its BMC then fails/,
+	);
 	cloud.machine('n01').enter('off');
 	await wait(90);
 	assert.equal(cloud.masakari.rows.length, 1);

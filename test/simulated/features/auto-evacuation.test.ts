@@ -440,6 +440,11 @@ for (const [what, happen] of Object.entries(endsOfTrying))
 		assert.match(story.alerts().join(), /alerts you again if it has to stop/);
 		happen(story);
 		await story.wait(900);
-		assert.equal(story.alerts().length, 2, story.alerts().join('\n'));
-		assert.doesNotMatch(story.alerts()[1] ?? '', /alerts you again/);
+		const [, promised = assert.fail(), ...further] = story.alerts();
+		assert.doesNotMatch(promised, /alerts you again/);
+		// A host that is up again must be returned first, which is a further step.
+		assert.deepEqual(
+			further.map((text) => text.includes('run: hostmonitor return n01 &&')),
+			what === 'the host boots' ? [true] : [],
+		);
 	});

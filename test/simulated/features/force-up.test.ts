@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { pause } from '#cli/operate/overrides/pause.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return/command.ts';
+import { status } from '#cli/operate/status/command.ts';
 import { startCloud } from './operated-cloud.ts';
 
 type Story = Awaited<ReturnType<typeof startCloud>>;
@@ -52,6 +53,23 @@ test('the commands of its alerts start the VMs of such a host, and return it to 
 	assert.ok((await run(restartVms, 'n01 --yes')).ok);
 	assert.ok((await run(returnHost, 'n01')).ok);
 	await until(() => guestsOf(story).join() === 'n01,n01' && cloud.nova.isSchedulable('n01'));
+});
+
+test('once Nova shows that no VM has moved, status no longer says that they may run twice', async () => {
+	const { run, wait } = await bootsDuringWait(defaults);
+	await wait(180);
+	assert.match((await run(status)).text, /WARNING +n01 came back .* has moved no VM/);
+});
+
+test('status goes on saying so if the host has come back too late for that', async () => {
+	const { cloud, run, until, wait } = await startCloud({ otherSettings: defaults });
+	[cloud.engine.waitSeconds, cloud.nova.resumesVms] = [180, true];
+	cloud.machine('n01').fail('off', 20);
+	await until(() => cloud.masakari.rows.length > 0);
+	Object.assign(cloud.machine('n01'), { bootSeconds: 175 }).enter('booting');
+	await wait(900);
+	assert.notDeepEqual(cloud.nova.evacuations, []);
+	assert.match((await run(status)).text, /CRITICAL +n01 runs despite its evacuation/);
 });
 
 test('a host that is powered off again stays forced down, and is evacuated', async () => {

@@ -2,109 +2,38 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { outboxCodec } from '#checks/events/codecs/outbox.ts';
-import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
 import { decideQueue } from '#checks/events/decide/outbox.ts';
 import type { EventTrigger } from '#checks/events/decide/trigger.ts';
-import { queueAndSendEvents, type UpdateQueue } from '#checks/events/send-events.ts';
-import { parseOutbox } from '#checks/events/stored-outbox.ts';
 import { eventInput } from '#checks/messages/events.ts';
 import type { QueuedEvent } from '#checks/model/event.ts';
-import { type Plan, plan } from '#core/decide/plan.ts';
 import {
-	type HealthByHost,
-	healthyExcept,
 	hostNames,
-	kvEntries,
 	masakariOf,
-	notifiedIncidentOf,
 	now,
 	overrideOf,
-	type WorldSpec,
-	withLedgerOf,
 	withSameHealth,
-	withViews,
-	worldOf,
 } from '#test/support/memory/world.ts';
-
-const rack = hostNames(10, 'w');
-const [dead, withoutStorage] = ['down/down/down', 'up/up/down'];
-
-/** For so many seconds these hosts have this health. `stopped` hosts have stopped VMs. Ceph has the `blocked`. */
-type Phase = readonly [
-	seconds: number,
-	hosts: HealthByHost,
-	more?: WorldSpec & { stopped?: string[]; blocked?: string[] },
-];
-
-const repeat = (count: number, ...phases: Phase[]): Phase[] => Array(count).fill(phases).flat();
-
-/** Runs a controller every 10 s. Returns the events about hosts, and the queue at the end. */
-async function eventsOf(phases: readonly Phase[]) {
-	const sent: QueuedEvent[] = [];
-	let queue: readonly QueuedEvent[] = [];
-	const update: UpdateQueue = async (next) => {
-		queue = next(queue);
-		parseOutbox(outboxCodec.encode({ version: 1, events: queue }), 'events/');
-		return queue;
-	};
-	const send = async (event: QueuedEvent) => {
-		if (event.kind !== 'controller-fails') sent.push(event);
-		return null;
-	};
-	let [at, latest] = [0, undefined as Plan | undefined];
-	for (const [seconds, hosts, { stopped = [], blocked = [], ...more } = {}] of phases) {
-		const watch = { version: 1, at: now, running: ['a'], stopped: ['a'], checked_at: now } as const;
-		const watches = kvEntries(
-			Object.fromEntries(stopped.map((name) => [name, { ...watch, name }])),
-		);
-		const block = { version: 1, since: now, opened_at: now, confirmed_at: now } as const;
-		const blocks = kvEntries(
-			Object.fromEntries(blocked.map((address) => [address, { ...block, address }])),
-		);
-		for (const end = at + seconds; at < end; at += 10) {
-			const world = worldOf({ ...healthyExcept(hosts), ...more, at });
-			const annotations = { ...world.stored.annotations, 'vm-watch': watches, blocked: blocks };
-			const withWatches = { ...world, stored: { ...world.stored, annotations } };
-			latest = plan(
-				latest ? withLedgerOf(withViews(withWatches, { c1: latest.view }), latest) : withWatches,
-			);
-			const sender = { self: 'c1', now: () => now + at * 1000, hasTimeToSend: () => true, send };
-			await queueAndSendEvents(update, decideTriggers(latest), sender);
-		}
-	}
-	return { sent, queue: queue.filter(({ kind }) => kind !== 'controller-fails') };
-}
-
-const summaryOf = ({ level, kind, host, group }: QueuedEvent) =>
-	`${level} ${kind} ${host ?? group?.count}`;
-
-const rackDead = withSameHealth(rack, dead);
-const rackWithoutStorage = withSameHealth(rack, withoutStorage);
-const withoutTenant = 'up/down/up';
-const rackWithoutTenant = withSameHealth(rack, withoutTenant);
-const [page, allClear] = ['critical host-waits 10', 'info host-back 10'];
-const evacuated = Object.fromEntries(
-	rack.map((host) => [host, notifiedIncidentOf(host, 0, { masakari_status: 'finished' })]),
-);
-
-const failedFor = (hosts: readonly string[]) => {
-	const failed = hosts.map((host) => [
-		host,
-		notifiedIncidentOf(host, 0, { masakari_status: 'failed' }),
-	]);
-	const running = rack.map((host) => [
-		host,
-		notifiedIncidentOf(host, 0, { masakari_status: 'running' }),
-	]);
-	return { kv: { incidents: Object.fromEntries([...running, ...failed]) } };
-};
-const inMaintenance = {
-	kv: { maintenance: Object.fromEntries(rack.map((host) => [host, overrideOf()])) },
-};
-const heard = { heartbeats: { n1: { received: 2 } }, settings: { heartbeatNetwork: 'management' } };
-const blocked = { ...failedFor([]), blocked: rack };
-const paused = { kv: { pauses: { ann: overrideOf() } } };
+import {
+	allClear,
+	blocked,
+	dead,
+	evacuated,
+	eventsOf,
+	failedFor,
+	heard,
+	inMaintenance,
+	type Phase,
+	page,
+	paused,
+	rack,
+	rackDead,
+	rackWithoutStorage,
+	rackWithoutTenant,
+	repeat,
+	summaryOf,
+	withoutStorage,
+	withoutTenant,
+} from './event-phases.ts';
 
 const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] = [
 	[
@@ -231,6 +160,23 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 			[100, { n1: dead }, { masakari: masakariOf([]) }],
 		],
 		['critical host-waits n1', 'critical host-waits n1'],
+	],
+	[
+		'a held host needs another command',
+		[
+			[200, { n1: dead }, { masakari: { ok: false, error: 'away' } }],
+			[200, { n1: dead }, { masakari: masakariOf([]) }],
+		],
+		['critical host-waits n1', 'critical host-waits n1'],
+	],
+	[
+		'a held host needs another command for only a minute',
+		[
+			[200, { n1: dead }, { masakari: { ok: false, error: 'away' } }],
+			[60, { n1: dead }, { masakari: masakariOf([]) }],
+			[200, { n1: dead }, { masakari: { ok: false, error: 'away' } }],
+		],
+		['critical host-waits n1'],
 	],
 	[
 		'a blocked rack comes back',
@@ -376,7 +322,7 @@ test("a group's event and its all-clear list the hosts and share an id, and noth
 
 const triggerOf = (host: string, more: Partial<EventTrigger> = {}): EventTrigger => ({
 	...{ kind: 'host-waits', about: [host, 2], level: 'critical', code: 'held-by-disks' },
-	...{ host, text: 'x'.repeat(500), fix: null, ...more },
+	...{ host, text: 'x'.repeat(500), fix: null, step: more.code ?? 'decide-on-disks', ...more },
 });
 
 /** Returns the queue after these triggers have lasted for two minutes. */
@@ -398,6 +344,19 @@ test("a group's failed evacuations do not hide that the VMs of one host run twic
 		queue.map(({ code }) => code),
 		[kind, 'vms-run-twice'],
 	);
+});
+
+test('the same step pages again only for a later outage', () => {
+	const stoppedAt = (at: number) =>
+		triggerOf('n1', {
+			kind: 'host-back',
+			about: ['n1', at],
+			code: 'vms-stopped',
+			outageAt: new Map([['n1', at]]),
+		});
+	const paged = queueAfter([stoppedAt(now - 60_000)]);
+	assert.equal(queueAfter([stoppedAt(now - 30_000)], paged).length, 1);
+	assert.equal(queueAfter([stoppedAt(now + 30_000)], paged).length, 2);
 });
 
 test('a full queue takes an unreachable host, and one event names the hosts that got none', () => {

@@ -16,12 +16,34 @@ test('a rack that fails, is evacuated and is returned causes three events, which
 	}
 	await until(() => events.length === 2);
 	assert.doesNotMatch(events[0]?.parts?.next ?? 'recover', /recover|off/);
+	assert.match(events[1]?.text ?? '', /4 VMs running on other hosts, within \d+ min/);
 	assert.equal(events[1]?.fix, 'hostmonitor return n01 n02 n03 --power-on');
 	assert.ok((await run(returnHost, 'n01 n02 n03 --power-on')).ok);
 	await wait(120);
 	assert.deepEqual(
 		events.map(({ kind, group }) => `${kind} ${group?.count}`),
 		['host-waits 3', 'host-recovered 3', 'host-back 3'],
+	);
+});
+
+test('two hosts that have shared a page share the news of their evacuation', async () => {
+	const { cloud, wait, events } = await start();
+	for (const host of ['n01', 'n02']) cloud.machine(host).fail('off', 20);
+	await wait(1500);
+	assert.deepEqual(
+		events.map(({ kind, group }) => `${kind} ${group?.count}`),
+		['host-waits 2', 'host-recovered 2'],
+	);
+});
+
+test('two hosts that boot a minute apart share the page about their stopped VMs', async () => {
+	const { cloud, wait, pages } = await startCloud({ hostCount: 9 });
+	cloud.machine('n01').fail('off', 20, 150);
+	cloud.machine('n02').fail('off', 20, 210);
+	await wait(900);
+	assert.deepEqual(
+		pages().map(({ kind, group }) => `${kind} ${group?.count}`),
+		['host-waits 2', 'host-back 2'],
 	);
 });
 
@@ -40,10 +62,11 @@ test('a rack that is dark with its PDU gets no announcement, and its all-clear s
 		Object.assign(cloud.machine(host), { bootSeconds: 60 + 100 * i }).enter('booting');
 	await until(() => events.some(({ group }) => group?.ends));
 	assert.deepEqual(
-		events.map(({ level, announced }) => announced ?? level),
-		['critical', 'info'],
+		events.map(({ level, step, announced }) => announced ?? step ?? level),
+		// The first page comes before the BMCs have failed to answer.
+		['recover', 'recover-if-seen-off', 'info'],
 	);
-	assert.match(events[1]?.text ?? '', /no VM is down.* hostmonitor has started 4 VMs/);
+	assert.match(events[2]?.text ?? '', /no VM is down.* hostmonitor has started 4 VMs/);
 });
 
 test('two alerts about one outage share their all-clear', async () => {

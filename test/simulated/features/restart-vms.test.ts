@@ -313,8 +313,8 @@ test('a recovery that 0.6.0 has seen stall stays stalled, and is finished and co
 	);
 	await wait(60);
 	assert.match((await run(restartVms, 'n01')).text, /^4 of 4 VMs run again/m);
-	await until(() => events[1]);
-	assert.match(events[1]?.text ?? '', /7 of 7 VMs/);
+	await until(() => events.at(-1)?.level === 'info');
+	assert.match(events.at(-1)?.text ?? '', /7 of 7 VMs/);
 });
 
 test("a stall is not trusted while Nova's clock is behind", async () => {

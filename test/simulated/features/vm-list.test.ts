@@ -298,7 +298,7 @@ test('VMs that arrive after an observation gap show no boot of their host', asyn
 	assert.deepEqual(told(), []);
 });
 
-test('the all-clear for a third host does not repeat those for the first two', async () => {
+test('hosts whose VMs are started minutes apart are each named in one all-clear', async () => {
 	const { nova, runFor, reboot, events } = await openCloud({ grace_period: '110s' });
 	await reboot(hosts.slice(0, 3), 40);
 	await runFor(300);
@@ -307,7 +307,9 @@ test('the all-clear for a third host does not repeat those for the first two', a
 		await runFor(120);
 	}
 	assert.deepEqual(
-		events.flatMap(({ level, host }) => (level === 'info' ? host : [])),
+		events
+			.flatMap(({ level, host, group }) => (level === 'info' ? (group?.hosts ?? host) : []))
+			.sort(),
 		hosts.slice(0, 3),
 	);
 });

@@ -261,7 +261,7 @@ test('a BMC that stops answering gets one warning, although a block in Ceph woul
 		events.map(({ level, code }) => `${level} ${code}`),
 		['warning bmc-unreadable'],
 	);
-	assert.match(events[0]?.text ?? '', /No controller can power off n01.* blocked in Ceph/);
+	assert.match(events[0]?.text ?? '', /No controller can power off n01.* Ceph's blocklist/);
 });
 
 test('resume and maintenance --clear name what stays down', async () => {

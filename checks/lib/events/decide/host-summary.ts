@@ -7,9 +7,9 @@ import { phaseOf, returnedAt } from '#core/decide/host/state.ts';
 import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { isUpNowhere } from '#core/model/health.ts';
-import { isEvacuating, proofSourceOf } from '#core/model/incident.ts';
+import { proofSourceOf } from '#core/model/incident.ts';
 import { addressIn } from '#core/model/snapshot.ts';
-import { mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
+import { mayHaveDownVms, mayHaveHarmedVms, vmListOf } from '#core/model/stored-vm-lists.ts';
 import { downVmsOf, movedVmsOf, strayGuestsOf, type VmList } from '#core/model/vm-list.ts';
 import { type HostFacts, pausesInForce, type World } from '#core/model/world.ts';
 import { isEmptyHost } from '#core/vms/decide/empty-hosts.ts';
@@ -19,6 +19,7 @@ import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
 import { hasFailedRepeatedly } from '../../report/findings/hosts/flapping.ts';
 import { isFencingAnnounced } from '../../report/findings/hosts/hold-ends.ts';
 import { hasAbandonedVms } from '../../report/findings/vms/auto-evacuation.ts';
+import { confirmationMs } from '../../report/findings/vms/deadline.ts';
 import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
 import { lacksNetwork } from './network-triggers.ts';
 import { recoveryFailureCodes } from './recovery-triggers.ts';
@@ -44,11 +45,9 @@ export interface HostSummary {
 	readonly isEmpty: boolean;
 	/** Its VMs need an operator, also if the event about that is not due yet. */
 	readonly hasAlarm: boolean;
-	/** False while a pause or a maintenance puts the alert about those VMs off. */
-	readonly isBackWithVmsDown: boolean;
+	/** VMs may be down. False for a host that is back, while a pause or a maintenance puts their alert off. */
+	readonly hasVmsToBringBack: boolean;
 	readonly isInMaintenance: boolean;
-	/** Masakari has not ended its evacuation. */
-	readonly isEvacuating: boolean;
 	/** `evacuate_vms` no longer works on its VMs that are down. */
 	readonly hasAbandonedVms: boolean;
 	/** An obstacle has ended the announcement of its fencing, or allows none. */
@@ -70,10 +69,14 @@ interface Circumstances {
 /** The check `masakari` runs every minute, and looks for old copies on the hosts that are back. */
 const oldCopiesCheckMs = 90_000;
 
-/** VMs may have left a host that was not proven off, so that it may have come back with old copies. */
-export function oldCopiesWaitMs(host: string, { stored }: World): number {
-	const incident = unreturnedIncident(host, stored);
-	const hasLostVms = movedVmsOf(vmListOf(host, stored)).length > 0;
+/**
+ * Returns how long good news about a host that is back waits for signs of old copies. Those may run if
+ * VMs have left a host that was not proven off, or that has found old requests in its queue.
+ */
+export function oldCopiesWaitMs(host: string, { stored, settings }: World): number {
+	const [incident, list] = [unreturnedIncident(host, stored), vmListOf(host, stored)];
+	if (list?.has_unread_queue && !settings.deletesQueues) return oldCopiesCheckMs;
+	const hasLostVms = movedVmsOf(list).length > 0;
 	return hasLostVms && !(incident && proofSourceOf(incident)) ? oldCopiesCheckMs : 0;
 }
 
@@ -153,6 +156,8 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 	const ofVms = hasAlarm || mayHaveHarmedVms(host, stored) ? 'unsettled' : 'back';
 	const isReturning = phaseOf(view.hosts.get(host), world.uptime) === 'cooldown';
 	const isPutOff = facts.maintenance !== null || pausesInForce(world).length > 0;
+	// Until Nova has shown the VMs of a host that is back, they have no finding that could be put off.
+	const isJustBack = world.now - (list?.back_at ?? world.now) < confirmationMs;
 	const holdEnd = stormHoldEnds.byHost.get(host);
 	return {
 		progress: ofOutage ?? (isReturning ? 'returning' : ofVms),
@@ -162,9 +167,9 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 		isHealthy: isHealthy(facts, circumstances),
 		isEmpty: isEmptyHost(facts, world),
 		hasAlarm,
-		isBackWithVmsDown: ofOutage === null && downVmsOf(list).length > 0 && !isPutOff,
+		hasVmsToBringBack:
+			mayHaveDownVms(host, stored) && (ofOutage !== null || isJustBack || !isPutOff),
 		isInMaintenance: facts.maintenance !== null,
-		isEvacuating: isEvacuating(facts.incident),
 		hasAbandonedVms: hasAbandonedVms(host, world),
 		isFencingCalledOff: !!holdEnd?.obstacle && !holdEnd.isAnnounced,
 		vms: list,

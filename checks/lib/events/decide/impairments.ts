@@ -40,7 +40,7 @@ import { unfenceableFinding } from '../../report/status/protection.ts';
 export type Impairment =
 	| {
 			readonly kind: 'found';
-			readonly found: Omit<Finding, 'why'>;
+			readonly found: Omit<Finding, 'why' | 'step'>;
 			/** The controller, network or segment, if each has its own event. */
 			readonly about: readonly string[];
 			/** In place of its code's. */
@@ -50,7 +50,7 @@ export type Impairment =
 	  }
 	| { readonly kind: 'undecided'; readonly code: Code };
 
-export const impairmentOf = (found: Omit<Finding, 'why'>, ...about: string[]) =>
+export const impairmentOf = (found: Omit<Finding, 'why' | 'step'>, ...about: string[]) =>
 	({ kind: 'found', found, about }) as const;
 const undecided = (code: Code): Impairment => ({ kind: 'undecided', code });
 

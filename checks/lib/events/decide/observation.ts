@@ -54,4 +54,5 @@ export const returnFactsOf = (names: readonly string[], hosts: ObservedHosts): R
 	deletesQueues: hosts.deletesQueues,
 	returnsHosts: hosts.returnsHosts,
 	vms: names.map(hosts.summaryOf).flatMap(({ isUp, vms }) => (isUp ? [vms] : [])),
+	vmsOfDownHosts: names.map(hosts.summaryOf).flatMap(({ isUp, vms }) => (isUp ? [] : [vms])),
 });

@@ -10,7 +10,7 @@ import type { EventQueue, QueuedEvent } from '../../model/event.ts';
 import { eventAfterTry } from './delivery.ts';
 import type { HostProgress } from './host-summary.ts';
 import { type ObservedHosts, returnFactsOf } from './observation.ts';
-import { eventsAbout } from './repeats.ts';
+import { hostsOfEvent } from './told.ts';
 import {
 	type EventTrigger,
 	followUpDelayMs,
@@ -37,11 +37,16 @@ export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): R
 	const { kind, host, level, failedWith } = trigger;
 	if (!failedWith || host === null || level !== 'info') return null;
 	const { state = 'young', at = now } = queue.find(({ id }) => id === keyOfTrigger(trigger)) ?? {};
-	const events = eventsAbout(host, 0, queue);
+	const events = queue
+		.filter(
+			(event) =>
+				event.state !== 'young' && (event.group?.is_cut || hostsOfEvent(event).includes(host)),
+		)
+		.sort((a, b) => b.at - a.at);
 	// Receivers end the alarm about one host only on an event about that host.
 	const hasOwnAlarm = events.some((event) => event.host === host && event.level !== 'info');
 	const hosts = state === 'young' && !hasOwnAlarm ? failedWith() : [];
-	if (hosts.length <= maxHostsWithOwnVmEvents) return null;
+	if (hosts.length <= 1) return null;
 	const last = events.find(
 		({ level, code, group }) => group && code !== 'left-alone' && (level !== 'info' || group.ends),
 	);
@@ -49,6 +54,9 @@ export function rackOf(trigger: EventTrigger, queue: EventQueue, now: number): R
 	const toldSince = kind === 'host-recovered' ? at - followUpDelayMs : at;
 	const hasAllClear = last?.level === 'info' && last.at >= toldSince;
 	const hasAlarm = !!last && last.level !== 'info';
+	// Two hosts keep their own events, unless the all-clear of their alarm tells of their evacuation.
+	const sharesAllClear = kind === 'host-recovered' && (hasAlarm || hasAllClear);
+	if (hosts.length <= maxHostsWithOwnVmEvents && !sharesAllClear) return null;
 	// Hosts that the all-clear has not named form a rack of their own, so that their news is still sent.
 	return { id: `${kind}:${hosts[0]}:${hasAllClear}`, hosts, hasAlarm, hasAllClear };
 }
@@ -85,6 +93,7 @@ function isComplete(
 /** Replaces the waiting events of each complete rack by one. `create` makes the event of a trigger. */
 export function withRackNewsMerged(
 	queue: EventQueue,
+	alarms: EventQueue,
 	triggers: readonly EventTrigger[],
 	observed: ObservedHosts,
 	now: number,
@@ -93,11 +102,12 @@ export function withRackNewsMerged(
 	const young = new Map(
 		queue.flatMap((event) => (event.state === 'young' ? [[event.id, event]] : [])),
 	);
+	const known = [...alarms, ...queue];
 	const racks = new Map<string, { rack: Rack; waiting: Waiting[] }>();
 	for (const trigger of triggers) {
 		const event = young.get(keyOfTrigger(trigger));
 		const isReady = event && Math.abs(now - event.at) >= (trigger.minDurationMs ?? 0);
-		const rack = isReady && rackOf(trigger, queue, now);
+		const rack = isReady && rackOf(trigger, known, now);
 		if (rack)
 			racks.set(rack.id, {
 				rack,

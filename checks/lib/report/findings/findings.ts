@@ -25,6 +25,7 @@ const hostSpecificFacts = [
 	...['name', 'controller', 'watch', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'],
 	'timing',
 	...['local_disks', 'local_disk_ids'],
+	'powered_off_at',
 	// The progress of a recovery that is stuck.
 	...['number', 'offs', 'readings'],
 ];

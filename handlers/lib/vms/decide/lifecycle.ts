@@ -109,7 +109,8 @@ function carriedOver(
 	last: VmList,
 ): ListedVm {
 	const state = vm.state === 'stopped' ? vm.state : 'left';
-	return { ...vm, state, ...(!last.is_planned && { since: vm.since ?? last.at }) };
+	if (last.is_planned) return { ...vm, state, shut_down_at: vm.shut_down_at ?? last.at };
+	return { ...vm, state, since: vm.since ?? last.at };
 }
 
 /**

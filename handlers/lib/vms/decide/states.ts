@@ -269,7 +269,7 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 	const { elsewhere, logs } = evidence.reading;
 	const vm = onHost ?? elsewhere.get(last.id);
 	if (vm === undefined || !isUnsettled(last)) return last;
-	const { id, since, tries, tried_at, not_started } = last;
+	const { id, since, shut_down_at, tries, tried_at, not_started } = last;
 	if (vm === null) return { id, name: last.name, state: 'deleted', status: 'DELETED' };
 	const { project, status, task, host, updatedAt } = vm;
 	const judgement = judge(last, vm, onHost !== undefined, evidence);
@@ -307,6 +307,7 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 		...(fault && { fault: shorten(fault, 200) }),
 		...(!onHost && host && { on: host }),
 		...(since && { since }),
+		...(shut_down_at && { shut_down_at }),
 		...(onHost && judgement.state === 'moving' && { rebuild: rebuildOf(last, evidence) }),
 		...(not_started && judgement.state === 'stopped' && { not_started }),
 		...(tries && tried_at && { tries, tried_at }),

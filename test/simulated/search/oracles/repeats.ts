@@ -3,7 +3,7 @@
  * nothing new. `silent-outage/new-step-untold`: a host needs another command, and no page says so.
  */
 
-import { type Finding, levels } from '#checks/model/finding.ts';
+import type { Finding } from '#checks/model/finding.ts';
 import { networks } from '../story.ts';
 import type { Condition, MachineCondition } from '../world/history.ts';
 import type { SentEvent, World } from '../world/world.ts';
@@ -66,7 +66,7 @@ export class Fixes {
 		const [before, { now }] = [this.#since, world];
 		this.#since = new Map();
 		for (const { level, host, fix, code } of findings) {
-			if (level !== levels.critical || host === null || fix === null) continue;
+			if (level !== 2 || host === null || fix === null) continue;
 			const key = `${host} ${fix}`;
 			const since = before.get(key) ?? now;
 			this.#since.set(key, since);

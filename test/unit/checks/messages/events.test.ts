@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
-import { queuedEventOf } from '#checks/events/decide/outbox.ts';
+import { queuedEventOf } from '#checks/events/decide/queued-event.ts';
 import { failedRecoveryTriggers } from '#checks/events/decide/recovery-triggers.ts';
 import { eventInput, eventMessages } from '#checks/messages/events.ts';
 import { stormWording } from '#checks/messages/groups.ts';
@@ -42,7 +42,7 @@ function eventOf(kind: string, incident: typeof recovered) {
 
 test('the verb agrees with a single VM', () => {
 	const vms = { total: 1, running: 0, failed: 0, why: [] };
-	assert.equal(vmRecoveryText(vms), '0 of 1 VM is ACTIVE in Nova');
+	assert.equal(vmRecoveryText(vms), '0 of 1 VM has recovered');
 });
 
 test("a recovery's event has the failure, the power-off, the VMs and the next step", () => {
@@ -140,7 +140,7 @@ test("a group's command has --is-off only if a host without a BMC's answer canno
 			blockable.map((isBlockable) => ({ power: 'nothing', isBlockable })),
 			{},
 		).next;
-	assert.match(messageOf(true, true), /blocked in Ceph .* recover n1 n2 --reason/);
+	assert.match(messageOf(true, true), /Ceph's blocklist .* recover n1 n2 --reason/);
 	assert.match(messageOf(true, false), /without power .* recover n1 n2 --is-off/);
 });
 

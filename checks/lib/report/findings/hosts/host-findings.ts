@@ -80,8 +80,10 @@ export function remedyFactsOf(
 	};
 	// `only`: the host is partly reachable, and only these networks are affected.
 	if (!isUpNowhere(vector)) return { ...common, only: affectedNetworksOf(vector) };
+	const sentAt = world.stored.annotations.blocked[host]?.value.power_off?.sent_at;
 	return {
 		...common,
+		...(sentAt !== undefined && { powered_off_at: sentAt }),
 		...(isForgettable(host, world) && { gone: true }),
 		...(answeringOldAddress(facts, world) && { answers: true }),
 		...(isBlockable(host, world) && { blockable: true }),

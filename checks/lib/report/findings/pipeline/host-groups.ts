@@ -57,7 +57,7 @@ const isUnevaluated = ({ code, host }: Finding, { view }: Plan): boolean =>
 function causeOf(found: Finding, plan: Plan): string | null {
 	const { code, why: facts } = found;
 	if (code === 'vms-stopped')
-		return facts.since === undefined || facts.moved ? null : `${code} ${found.level}`;
+		return facts.since === undefined ? null : `${code} ${found.level} ${facts.moved}`;
 	if (code === 'vms-down')
 		return `${code} ${found.level} ${facts.in_maintenance} ${facts.stage} ${facts.unproven}`;
 	if (code === 'host-flapping') return code;

@@ -22,6 +22,7 @@ import {
 import { timersMs } from '#core/model/timers.ts';
 import {
 	awaitsListing,
+	awaitsLookForStrays,
 	downSinceMs,
 	downVmsOf,
 	isDown,
@@ -119,6 +120,7 @@ function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
 		status === 'SHUTOFF' && !on && !is_stopped_by_nova;
 	const needsOperator = !isStarting && !isPlanned(vms, outage);
 	const isUnprotected = needsOperator && vms.every((vm) => vm.is_unprotected);
+	const haveMoved = vms.every(({ on }) => on !== undefined);
 	return finding(
 		'vms-stopped',
 		needsOperator && !isUnprotected ? levels.critical : levels.warning,
@@ -128,9 +130,8 @@ function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
 			stopped: vms.length,
 			names: vms.map(({ name }) => name),
 			since: downSinceMs(vms, list),
-			last_outage: Math.max(...vms.map(({ since = list.at }) => since)),
 			...(vms.every(({ is_cut_off }) => is_cut_off) && { blocked: true }),
-			...(list.back_at === undefined && { moved: true }),
+			...(haveMoved ? { moved: true } : list.vms?.some(({ on }) => on) && { partly_moved: true }),
 			...(vms.some(mayBeOwners) && { maybe: true }),
 			...(isStarting && { starting: true }),
 			...(isUnprotected && { unprotected: true }),
@@ -141,11 +142,12 @@ function stoppedFinding(stopped: readonly ListedVm[], outage: Outage): Finding {
 
 function waitOf(outage: Outage): DownVmsStage {
 	const { facts, list, world } = outage;
+	const down = downVmsOf(list);
+	if (down.length > 0 && awaitsLookForStrays(list)) return 'doubled';
 	if (isEvacuating(outage.record)) return 'evacuating';
 	if (runsUnseenByConsul(facts, world)) return 'unheard';
 	if (list.back_at === undefined && facts.incident?.state !== 'notified')
 		return isInMaintenance(facts) && hasDownNewcomers(outage) ? 'newcomers' : 'unreported';
-	const down = downVmsOf(list);
 	if (areBeingStarted(facts, list, world)) return 'starting';
 	const isUnchecked = !isCheckedByNova(list) || down.some(({ state }) => state === 'unknown');
 	return list.back_at !== undefined && isUnchecked ? 'unconfirmed' : 'left';

@@ -1,0 +1,93 @@
+/**
+ * A step is what an alarm about a host asks the operator to do. A host gets an alert when its step
+ * changes. Each template in `messages/` declares its step. One that declares none has a step of its own,
+ * which is its code. Steps are stored with the queued events, so a renamed one pages its hosts again.
+ */
+
+import type { Causes } from '#core/model/hold.ts';
+import type { FindingFacts } from './finding-facts.ts';
+
+/** Each step, with the steps that its message gives too, and which therefore need no further alert. */
+const includedSteps = {
+	// The host has failed, and is not being evacuated. Every such alarm includes `check-host`.
+	/** Look for the cause. No command helps, or the hold ends without one. */
+	'check-host': [],
+	recover: [],
+	'recover-if-seen-off': ['recover'],
+	'recover-despite-disks': ['recover', 'recover-if-seen-off'],
+	/** Only its local disks still hold the host. */
+	'decide-on-disks': ['recover', 'recover-if-seen-off', 'recover-despite-disks'],
+
+	// The host runs.
+	'repair-link': [],
+	'repair-link-of-destination': ['repair-link'],
+	'spare-new-vms': [],
+
+	// VMs are down.
+	'power-off-host': [],
+	'check-engine': [],
+	'remove-cause-before-retry': [],
+	/** `evacuate_vms` is at work, and another alert follows if it stops. */
+	'await-evacuate-vms': ['remove-cause-before-retry'],
+	'restart-vms': ['await-evacuate-vms'],
+	'restart-vms-if-seen-off': ['restart-vms', 'await-evacuate-vms'],
+	'enable-destination': ['restart-vms', 'await-evacuate-vms'],
+	'end-rebuild': ['await-evacuate-vms'],
+	'start-moved-vms': [],
+	'return-and-start-moved-vms': ['start-moved-vms'],
+	'start-vms': [],
+	'return-and-start-vms': ['start-vms'],
+	/** Whatever has happened to them: `restart-vms` finds that out. */
+	'bring-vms-back': [
+		'remove-cause-before-retry',
+		'await-evacuate-vms',
+		'restart-vms',
+		'restart-vms-if-seen-off',
+		'start-moved-vms',
+		'start-vms',
+	],
+
+	// VMs may run twice.
+	/** hostmonitor is stopping them, or has done so. */
+	'watch-old-copies': [],
+	'stop-old-copies': ['watch-old-copies'],
+	'check-disks': [],
+	'reboot-and-return-host': ['return-host'],
+	'return-host': [],
+	'power-on-and-return-host': [],
+	'change-address': [],
+} as const;
+
+/** A hold whose remedy is a command of its own has its cause as its step. */
+export type Step = keyof typeof includedSteps | keyof FindingFacts | keyof Causes;
+
+const included: Readonly<Record<string, readonly Step[] | undefined>> = includedSteps;
+
+/** Whether an operator who was given the step `told` needs no alert for the step `needed`. */
+export const includesStep = (told: string, needed: string): boolean =>
+	told === needed ||
+	!!included[told]?.some((step) => step === needed) ||
+	// Each better step leads to `restart-vms`, too.
+	(needed === 'bring-vms-back' && told !== 'await-evacuate-vms' && isForDownVms(told));
+
+const stepsOfRunningHosts: readonly Step[] = [
+	'repair-link',
+	'repair-link-of-destination',
+	'spare-new-vms',
+];
+
+export const isForRunningHost = (step: string): boolean =>
+	stepsOfRunningHosts.some((one) => one === step);
+
+const stepsForDownVms: readonly Step[] = [
+	'bring-vms-back',
+	...includedSteps['bring-vms-back'],
+	'return-and-start-vms',
+	'return-and-start-moved-vms',
+	'enable-destination',
+	'end-rebuild',
+	'check-engine',
+	'power-off-host',
+];
+
+export const isForDownVms = (step: string): boolean => stepsForDownVms.some((one) => one === step);
