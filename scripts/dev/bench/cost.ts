@@ -70,7 +70,7 @@ async function measureEach(state: string, cloud: RecommendedCloud, figures: Figu
 /** The checks whose process makes several runs, with their arguments in the agent's file. */
 const repeatingChecks = [
 	['pipeline', '--for', '50s'],
-	['events', 'repeat'],
+	['events'],
 	['room', 'if-due'],
 	['links'],
 ] as const;

@@ -82,7 +82,7 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 			check('masakari'),
 			// It is registered in any mode, so that fencing can be turned on without new files.
 			{ ...check('fencing'), ...(input.hasFencing === false && { status: 'passing' }) },
-			...(input.hasEventsCheck ? [check('events', 'repeat')] : []),
+			...(input.hasEventsCheck ? [check('events')] : []),
 			// These two start as passing. Otherwise they would be critical until their first run has
 			// ended, which can take minutes.
 			...(input.hasCapacityCheck ? [{ ...check('room', 'if-due'), status: 'passing' }] : []),

@@ -53,7 +53,7 @@ test(
 		await cloud.setCheckOutput('events', (await cloud.run('checks/events')).text);
 		const readMetrics = () => readFileSync(cloud.file('cache/hostmonitor-events.prom'), 'utf8');
 		const runs = new Set([readMetrics()]);
-		const running = cloud.run('checks/events', 'repeat');
+		const running = cloud.run('checks/events');
 		await eventually(() => runs.add(readMetrics()).size > 2, { what: 'a second run' });
 		cloud.configure({ events: { run: ['/no/such/program'] } });
 		assert.match((await running).text, /events-not-executable/);

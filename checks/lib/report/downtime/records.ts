@@ -23,7 +23,7 @@ import {
 } from '../../model/downtime.ts';
 import { isFenced } from '../answers/down-vms.ts';
 
-/** The names sort by time: `20261122T120000Z-n1/`. The previous release warns of unknown keys that lack the slash. */
+/** The names sort by time: `20261122T120000Z-n1/`. The manual has that form, with its slash. */
 const nameOfRecord = (host: string, at: EpochMs): string =>
 	`${timeText(at).replace(/[-:]/g, '')}-${escapeForKey(host)}/`;
 
