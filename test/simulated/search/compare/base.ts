@@ -14,6 +14,7 @@ import {
 	writeFileSync,
 } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
+import { UsageError } from '#core/base/errors.ts';
 import { outputFolder } from '../output.ts';
 import type { Story } from '../story.ts';
 import { findMisfits } from './misfits.ts';
@@ -114,7 +115,7 @@ function requireFit(revision: string, commit: string): void {
 	}
 	const misfits: string[] = JSON.parse(readFileSync(file, 'utf8'));
 	if (misfits.length === 0) return;
-	throw new Error(
+	throw new UsageError(
 		[
 			`--compare ${revision}: its product does not fit today's simulator, so its play would be wrong:`,
 			...misfits.map((text) => `  ${text}`),

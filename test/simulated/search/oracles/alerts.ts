@@ -90,6 +90,6 @@ export function watchAlerts(world: World, verdicts: Verdicts): void {
 				world.history('bmc-silent', host).was(maxUnalertedSeconds),
 		});
 		if (seconds > maxOutdatedSeconds)
-			verdicts.judge('needless-page/outlasts-its-cause', `${host}: ${alert.text.slice(0, 230)}`);
+			verdicts.judge('needless-page/outlasts-its-cause', `${host}: ${alert.text}`);
 	}
 }

@@ -40,7 +40,7 @@ export function judgePage(world: World, verdicts: Verdicts, event: SentEvent): v
 	if (event.level !== 'critical') return;
 	for (const [name, isNeedless] of Object.entries(needlessPages)) {
 		if (!isNeedless(world, event)) continue;
-		verdicts.judge(`needless-page/${name}`, event.text.slice(0, 230), {
+		verdicts.judge(`needless-page/${name}`, event.text, {
 			'wrong-bmc': () => event.hosts.some((host) => hasWrongBmc(world, host)),
 			'no-quorum': () => world.history('quorum').age < 2 * queueSeconds,
 		});

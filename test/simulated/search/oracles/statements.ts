@@ -125,7 +125,7 @@ function judgeStatement(
 ): void {
 	const { history } = world;
 	const oracle = statement.kind === null ? 'false-finding' : 'false-event';
-	const text = statement.text.slice(0, 230);
+	const { text } = statement;
 	const judgeBy = (
 		claims: Record<string, Claim>,
 		prefix: typeof oracle | 'false-vms',
