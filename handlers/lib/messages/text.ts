@@ -226,7 +226,7 @@ export function failedVmsText(entries: readonly string[]): string {
 	const namesByCause = new Map<string, string[]>();
 	for (const entry of entries) {
 		const [, name = entry, cause = ''] = /^(.*?)( \(.*)$/s.exec(entry) ?? [];
-		namesByCause.set(cause, [...(namesByCause.get(cause) ?? []), name]);
+		namesByCause.getOrInsert(cause, []).push(name);
 	}
 	return [...namesByCause].map(([cause, names]) => andListText(names) + cause).join(', ');
 }

@@ -84,12 +84,8 @@ export const withoutTrailingDot = (name: string): string => name.replace(/(?<=.)
 /** Returns a name without its domain. */
 export const shortName = (host: string): string => host.split('.', 1)[0] ?? '';
 
-export function byShortName(hosts: Iterable<string>): Map<string, string[]> {
-	const index = new Map<string, string[]>();
-	for (const host of hosts)
-		index.set(shortName(host), [...(index.get(shortName(host)) ?? []), host]);
-	return index;
-}
+export const byShortName = (hosts: Iterable<string>): Map<string, string[]> =>
+	Map.groupBy(hosts, (host) => shortName(host));
 
 /**
  * Returns a function that finds the hosts that a name or a pattern matches. A name that matches

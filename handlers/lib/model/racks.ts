@@ -14,13 +14,7 @@ export function rackNameOf(host: string): string {
 
 /** Returns the hosts of each rack, or null if the names of these hosts show no racks. */
 export function racksByName(hosts: readonly string[]): ReadonlyMap<string, string[]> | null {
-	const byRack = new Map<string, string[]>();
-	for (const host of hosts) {
-		const name = rackNameOf(host);
-		const rack = byRack.get(name) ?? [];
-		rack.push(host);
-		byRack.set(name, rack);
-	}
+	const byRack = Map.groupBy(hosts, (host) => rackNameOf(host));
 	const largestSize = Math.max(...[...byRack.values()].map(({ length }) => length));
 	const namesShowRacks =
 		byRack.size * 2 <= hosts.length && largestSize <= Math.min(maxRackSize, hosts.length * 0.7);

@@ -282,7 +282,7 @@ export function sharedDatacenters(reads: NetworkReadings): ReadonlyMap<string, r
 	const byDc = new Map<string, string[]>();
 	for (const [network, read] of Object.entries(reads)) {
 		const dc = read.ok ? read.agent?.dc : undefined;
-		if (dc !== undefined) byDc.set(dc, [...(byDc.get(dc) ?? []), network]);
+		if (dc !== undefined) byDc.getOrInsert(dc, []).push(network);
 	}
 	return new Map([...byDc].filter(([, networks]) => networks.length > 1));
 }

@@ -85,7 +85,7 @@ function aclText(rules: string): string {
 	for (const line of rules.split('\n')) {
 		const [, resource, policy] = /^(.+?)(?: \{ policy)? = "(\w+)"(?: \})?$/.exec(line) ?? [];
 		if (!resource || !policy) throw new Error(`${thisFile}: cannot read the ACL rule ${line}`);
-		resources.set(policy, [...(resources.get(policy) ?? []), resource]);
+		resources.getOrInsert(policy, []).push(resource);
 	}
 	return [...resources].map(([policy, names]) => `**${policy}** ${codeList(names)}`).join('; ');
 }

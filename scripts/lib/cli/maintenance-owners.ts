@@ -33,7 +33,6 @@ export type MaintenancesByHost = ReadonlyMap<string, readonly Override[]>;
 export function maintenanceLines(label: string, byHost: MaintenancesByHost): string[] {
 	const hostsByText = new Map<string, string[]>();
 	for (const [host, maintenances] of byHost)
-		for (const text of maintenances.map(overrideText))
-			hostsByText.set(text, [...(hostsByText.get(text) ?? []), host]);
+		for (const text of maintenances.map(overrideText)) hostsByText.getOrInsert(text, []).push(host);
 	return [...hostsByText].map(([text, hosts]) => `${label}: ${nameListText(hosts)}, by ${text}`);
 }

@@ -42,11 +42,7 @@ function resolveServiceNames(
 		throw new InputError(
 			`Nova has no compute host ${nameListText(unknown)}, so no host was added. Use the names in \`openstack compute service list\`: ${nameListText(names) || 'it lists none'}`,
 		);
-	const byShortName = new Map<string, Service[]>();
-	for (const service of services) {
-		const key = shortName(hostIdOf(service.host));
-		byShortName.set(key, [...(byShortName.get(key) ?? []), service]);
-	}
+	const byShortName = Map.groupBy(services, ({ host }) => shortName(hostIdOf(host)));
 	const named = new Set(matches.map(({ name }) => hostIdOf(name)));
 	const serviceOf = (name: string) =>
 		runningServiceOf(name, byShortName.get(shortName(hostIdOf(name))) ?? [], named)?.host;

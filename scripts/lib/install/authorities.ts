@@ -5,7 +5,7 @@
 
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { chmod, copyFile, mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
+import { chmod, copyFile, mkdir, mkdtempDisposable, readFile, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { caWarnDays } from '#checks/report/findings/protection/agents-findings.ts';
 import { ConfigError, messageOf } from '#core/base/errors.ts';
@@ -45,18 +45,15 @@ async function makeKeyPair(
 	args: readonly string[],
 	call: Call,
 ) {
-	const workDirectory = await mkdtemp(join(folder, 'new-'));
+	await using work = await mkdtempDisposable(join(folder, 'new-'));
+	const workDirectory = work.path;
 	const path = join(folder, `${name}.pem`);
-	try {
-		await runConsulTls(args, workDirectory, call);
-		await chmod(join(workDirectory, `${generatedName}-key.pem`), 0o600);
-		await rm(path, { force: true });
-		await rename(join(workDirectory, `${generatedName}-key.pem`), join(folder, `${name}-key.pem`));
-		await rename(join(workDirectory, `${generatedName}.pem`), path);
-		return `created ${path}`;
-	} finally {
-		await rm(workDirectory, { recursive: true, force: true });
-	}
+	await runConsulTls(args, workDirectory, call);
+	await chmod(join(workDirectory, `${generatedName}-key.pem`), 0o600);
+	await rm(path, { force: true });
+	await rename(join(workDirectory, `${generatedName}-key.pem`), join(folder, `${name}-key.pem`));
+	await rename(join(workDirectory, `${generatedName}.pem`), path);
+	return `created ${path}`;
 }
 
 const makeCa = (folder: string, name: string, call: Call) =>

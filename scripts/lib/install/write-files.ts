@@ -80,6 +80,12 @@ async function makeDirectories(directory: string): Promise<void> {
 	}
 }
 
+async function createSyncedFile(path: string, content: string): Promise<void> {
+	await using file = await open(path, 'wx', 0o600);
+	await file.writeFile(content);
+	await file.sync();
+}
+
 /**
  * Writes a file atomically, so that a crash leaves no partial file. An existing file keeps its mode
  * and owner, unless it gets its first secret.
@@ -93,13 +99,7 @@ async function writeAtomically(
 	const temporary = `${path}.${process.pid}.tmp`;
 	try {
 		await makeDirectories(dirname(path));
-		const file = await open(temporary, 'wx', 0o600);
-		try {
-			await file.writeFile(content);
-			await file.sync();
-		} finally {
-			await file.close();
-		}
+		await createSyncedFile(temporary, content);
 		const isPrivate = isSecret(path, content);
 		const attributes =
 			before !== null && (!isPrivate || isSecret(path, before))

@@ -11,7 +11,7 @@ export class Links {
 	readonly #offlineSince = new Map<string, number>();
 
 	add(node: string, kind: FaultKind, now: number): void {
-		this.#faults.set(node, [...(this.#faults.get(node) ?? []), kind]);
+		this.#faults.getOrInsert(node, []).push(kind);
 		if (!this.isOnline(node) && !this.#offlineSince.has(node)) this.#offlineSince.set(node, now);
 	}
 

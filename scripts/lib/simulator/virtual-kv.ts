@@ -46,7 +46,7 @@ export function createVirtualKv(
 	/** By session, the keys that it has ever held. */
 	const heldKeys = new Map<string, Set<string>>();
 	const noteHolder = (key: string, session: string | undefined) => {
-		if (session) heldKeys.set(session, (heldKeys.get(session) ?? new Set<string>()).add(key));
+		if (session) heldKeys.getOrInsert(session, new Set<string>()).add(key);
 	};
 	const folderIndexes = new Map<string, number>();
 	let index = 1;

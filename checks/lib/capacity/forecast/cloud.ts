@@ -103,15 +103,8 @@ export function skipReason(
 }
 
 /** Groups VMs by host. A host without VMs has no entry. */
-export function vmsByHost(vms: readonly PlacedVm[]): ReadonlyMap<string, readonly PlacedVm[]> {
-	const byHost = new Map<string, PlacedVm[]>();
-	for (const vm of vms) {
-		const list = byHost.get(vm.host) ?? [];
-		list.push(vm);
-		byHost.set(vm.host, list);
-	}
-	return byHost;
-}
+export const vmsByHost = (vms: readonly PlacedVm[]): ReadonlyMap<string, readonly PlacedVm[]> =>
+	Map.groupBy(vms, ({ host }) => host);
 
 /** Adds two sets of amounts, resource by resource. */
 export function addAmounts(a: Amounts, b: Amounts): Amounts {

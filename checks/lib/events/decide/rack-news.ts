@@ -108,11 +108,7 @@ export function withRackNewsMerged(
 		const event = young.get(keyOfTrigger(trigger));
 		const isReady = event && Math.abs(now - event.at) >= (trigger.minDurationMs ?? 0);
 		const rack = isReady && rackOf(trigger, known, now);
-		if (rack)
-			racks.set(rack.id, {
-				rack,
-				waiting: [...(racks.get(rack.id)?.waiting ?? []), { event, trigger }],
-			});
+		if (rack) racks.getOrInsert(rack.id, { rack, waiting: [] }).waiting.push({ event, trigger });
 	}
 	const replaced = new Map<QueuedEvent, QueuedEvent>();
 	const added: QueuedEvent[] = [];

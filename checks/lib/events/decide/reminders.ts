@@ -42,9 +42,8 @@ function triggersOf(
 function maintenanceReminders(world: World): Reminder[] {
 	const byTime = new Map<number, { said: Override; hosts: string[] }>();
 	for (const [host, { value: said }] of Object.entries(world.stored.maintenance)) {
-		const order = byTime.get(said.at) ?? { said, hosts: [] };
+		const order = byTime.getOrInsert(said.at, { said, hosts: [] });
 		if (!isUpNowhere(evaluateHost(host, world).vector)) order.hosts.push(host);
-		byTime.set(said.at, order);
 	}
 	return [...byTime.values()].flatMap(({ said, hosts }) =>
 		triggersOf('held-by-maintenance', said, maintenanceReminder(hosts, said), world).map(

@@ -58,7 +58,7 @@ export async function readBmcs(
 	const read = async (host: string) => {
 		const remainingMs = (fenceEndDeadline - clock.uptime()) * 1000;
 		if (remainingMs <= 0) return null;
-		const onAnswer = (run: Period) => void runs.set(host, [...(runs.get(host) ?? []), run]);
+		const onAnswer = (run: Period) => void runs.getOrInsert(host, []).push(run);
 		const reading = await fence.readPower(host, remainingMs, { isRoutine: true, onAnswer });
 		return reading.kind === 'error' && reading.isDeviceBusy ? null : reading;
 	};

@@ -82,7 +82,7 @@ export function stoppedNotificationsByHost({ masakari }: Pick<World, 'masakari'>
 	const byHost = new Map<string, NotificationRow[]>();
 	for (const row of masakari?.ok ? masakari.rows : []) {
 		const { event, source_host_uuid: uuid } = row;
-		if (event === 'STOPPED') byHost.set(uuid, [...(byHost.get(uuid) ?? []), row]);
+		if (event === 'STOPPED') byHost.getOrInsert(uuid, []).push(row);
 	}
 	return byHost;
 }

@@ -120,7 +120,7 @@ export function indexLedger(ledger: Ledger): LedgerIndex {
 	for (const [host, entry] of ledger) {
 		const periods = entry.outages.filter(({ kind }) => kind !== 'shutdown').map(periodOf);
 		for (const period of periods.flatMap((middle) => [middle - 1, middle, middle + 1]))
-			index.set(period, (index.get(period) ?? new Map()).set(host, entry));
+			index.getOrInsert(period, new Map()).set(host, entry);
 	}
 	return index;
 }

@@ -44,9 +44,9 @@ function inQueues(hosts: readonly HostFacts[], world: World): HostFacts[] {
 		// the order would depend on which hosts it had allowed to be probed.
 		const lost = readable.filter(({ nodes }) => nodes.get(facts.host)?.health !== 'up');
 		const name = recoveryQueueOf(facts, world) ?? `lost ${lost.map(({ network }) => network)}`;
-		const queue = queues.get(name) ?? [];
-		queue.push({ facts, index: lost[0]?.nodes.get(facts.host)?.checkIndex ?? 0 });
-		queues.set(name, queue);
+		queues
+			.getOrInsert(name, [])
+			.push({ facts, index: lost[0]?.nodes.get(facts.host)?.checkIndex ?? 0 });
 	}
 	const newestFirst = [...queues.values()].map((queue) => queue.sort((a, b) => b.index - a.index));
 	return inTurns(newestFirst).map(({ facts }) => facts);

@@ -47,8 +47,7 @@ export function candidateServices(
 	const search = hostMatcher(consulHosts);
 	const byHost = new Map<string, ComputeService[]>();
 	for (const service of services)
-		for (const host of search(service.host))
-			byHost.set(host, [...(byHost.get(host) ?? []), service]);
+		for (const host of search(service.host)) byHost.getOrInsert(host, []).push(service);
 	return byHost;
 }
 

@@ -127,14 +127,10 @@ export const groupsByTime = (alike: readonly Finding[], secondsOf: FailureTime):
 
 /** Partitions findings into groups. A finding that is in no group is returned on its own. */
 export function partitionFindings(findings: readonly Finding[], plan: Plan): Members[] {
-	const byCause = new Map<string | Finding, Finding[]>();
-	for (const found of findings) {
+	const byCause = Map.groupBy(findings, (found) => {
 		const cause = causeOf(found, plan);
-		const key = cause === null ? found : `${isAboutUnreachableHost(found, plan)} ${cause}`;
-		const alike = byCause.get(key) ?? [];
-		alike.push(found);
-		byCause.set(key, alike);
-	}
+		return cause === null ? found : `${isAboutUnreachableHost(found, plan)} ${cause}`;
+	});
 	return [...byCause.values()].flatMap((alike) =>
 		groupsByTime(alike, (found) => failureTimeOf(found, plan)),
 	);

@@ -228,9 +228,7 @@ function disabledSegmentFindings({ hosts, monitored }: Comparison): Finding[] {
 	const isMonitored = new Set(monitored);
 	for (const [host, { name, segment, segment_enabled }] of hosts) {
 		if (segment_enabled || !isMonitored.has(host)) continue;
-		const names = bySegment.get(segment) ?? [];
-		names.push(name);
-		bySegment.set(segment, names);
+		bySegment.getOrInsert(segment, []).push(name);
 	}
 	return [...bySegment].map(([segment, names]) =>
 		finding('segment-disabled', levels.warning, { segment, names }),
