@@ -23,7 +23,7 @@ export interface HttpServer {
 	/** Every request since the start, in order of arrival. */
 	readonly requests: readonly { readonly url: string; readonly body: unknown }[];
 	/** By path: a response that is sent without asking the service. */
-	readonly forcedResponses: Map<string, ApiResponse>;
+	readonly forcedResponses: Map<string, ApiResponse | Promise<ApiResponse>>;
 	close(): Promise<void>;
 }
 
@@ -54,7 +54,7 @@ export async function startHttpServer(
 	handle: (request: ApiRequest) => ApiResponse,
 ): Promise<HttpServer> {
 	const requests: HttpServer['requests'][number][] = [];
-	const forcedResponses = new Map<string, ApiResponse>();
+	const forcedResponses = new Map<string, ApiResponse | Promise<ApiResponse>>();
 
 	async function respond(request: IncomingMessage): Promise<ApiResponse> {
 		const { method = '', url = '', headers } = request;

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { openRabbitmq } from '#core/io/rabbitmq/rabbitmq-client.ts';
 import { writeTempFile } from '#test/fixtures/samples/clouds.ts';
+import { eventually } from '#test/support/eventually.ts';
 import { startRabbitmq } from '#test/support/stand-in/rabbitmq.ts';
 
 test('after a 404, a queue is gone only if the list has other queues, and not this one', async (t) => {
@@ -24,4 +25,27 @@ test('after a 404, a queue is gone only if the list has other queues, and not th
 		],
 		[true, false, false],
 	);
+});
+
+test('a virtual host that hangs keeps no queue in the others from being deleted', async (t) => {
+	const [username, password] = ['hostmonitor', 'secret'];
+	const api = await startRabbitmq({ username, password });
+	t.after(api.close);
+	const names = Array.from({ length: 24 }, (_, i) => `n${i}`);
+	const queues = names.map((name) => `compute.${name}`);
+	api.queues.set('cell2', new Set(queues));
+	api.granted.add('cell2');
+	for (const queue of queues)
+		api.forcedResponses.set(`/api/queues/%2F/${queue}`, new Promise(() => {}));
+	const access = {
+		urls: [api.origin],
+		username,
+		passwordFile: writeTempFile('hang.password', password),
+		tls: {},
+	};
+	const aborter = new AbortController();
+	const deletion = openRabbitmq(access, aborter.signal).deleteQueues(names);
+	await eventually(() => api.queues.get('cell2')?.size === 0 || null, { timeoutMs: 10_000 });
+	aborter.abort();
+	assert.equal((await deletion).size, names.length);
 });

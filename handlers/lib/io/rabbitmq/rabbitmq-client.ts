@@ -9,7 +9,8 @@ import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import { parseNames, parseQueues } from '../../schema/answers/rabbitmq-answers.ts';
 import type { RabbitmqAccess } from '../../schema/files/config.ts';
 import { readOperatorText } from '../config/yaml.ts';
-import { request } from '../http/http.ts';
+import { codeOf } from '../http/connection.ts';
+import { request, responseTimeoutCode } from '../http/http.ts';
 
 type Failure = { readonly ok: false; readonly error: string };
 
@@ -29,6 +30,8 @@ const queuePrefixes = ['compute.', 'compute-alt.'];
 
 /** With one node of RabbitMQ dead, a deletion takes about 5 s. */
 const [readTimeoutMs, deleteTimeoutMs] = [8000, 15_000];
+
+const maxParallelVhosts = 16;
 
 const hintsByStatus: Readonly<Record<number, string>> = {
 	401: 'Check the user, its password, its tag management and its permissions',
@@ -95,18 +98,26 @@ function openBroker(url: string, access: RabbitmqAccess, signal: AbortSignal) {
 	) {
 		const vhosts = await readNames('vhosts');
 		if (vhosts.length === 0) throw new Error(`${url}: ${access.username} has no virtual host`);
-		const targets = vhosts.flatMap((vhost) =>
-			names.flatMap((name) => queuesOf(name).map((queue) => ({ vhost, name, queue }))),
-		);
+		const targets = names.flatMap((name) => queuesOf(name).map((queue) => ({ name, queue })));
 		// A user with the tag `monitoring` is also shown the virtual hosts in which it has no permissions,
 		// and gets 401 there. So a refusal matters only if the queue is left.
 		const refused = new Set<string>();
-		await mapWithLimit(targets, maxParallelRequests, ({ vhost, name, queue }) =>
-			call('DELETE', pathOf(vhost, queue), [204, 401, 404]).then(
-				({ status }) => void (status === 401 && refused.add(queue)),
-				(error: unknown) => fail(name, error),
-			),
-		);
+		const deleteIn = (vhost: string) => {
+			// A virtual host that has not answered in time would take as long for each further queue.
+			let timeout: unknown = null;
+			return mapWithLimit(targets, maxParallelRequests, async ({ name, queue }) => {
+				try {
+					if (timeout) throw timeout;
+					const { status } = await call('DELETE', pathOf(vhost, queue), [204, 401, 404]);
+					if (status === 401) refused.add(queue);
+				} catch (error) {
+					if (codeOf(error) === responseTimeoutCode) timeout = error;
+					fail(name, error);
+				}
+			});
+		};
+		// Each virtual host has its own workers, so that one which hangs keeps no other waiting.
+		await mapWithLimit(vhosts, maxParallelVhosts, deleteIn);
 		const remaining = await readRemainingQueues();
 		for (const { name, queue } of targets.filter(({ queue }) => remaining.has(queue)))
 			fail(name, refused.has(queue) ? statusError(401) : stillListedError(queue));
