@@ -56,6 +56,21 @@ export function exitCodeOf(error: unknown): number {
 	return error instanceof HostmonitorError ? exitCodes[error.code] : bugExitCode;
 }
 
+/** Aborts the requests and the child processes that a run has begun, and no longer waits for. */
+const leftovers = new AbortController();
+
+/**
+ * Lets what a finished run has left behind go on until that run's deadline, because a slow API may still
+ * answer. The process then ends with the exit code that it has, before Consul would kill it.
+ */
+export function endAtDeadline(msLeft: number): void {
+	const end = () => {
+		leftovers.abort(new DeadlineError('the run has ended'));
+		setTimeout(() => process.exit(), shutdownGraceMs).unref();
+	};
+	setTimeout(end, Math.max(0, msLeft)).unref();
+}
+
 /**
  * Runs `body` with a signal that aborts at the deadline, or on SIGTERM or SIGINT. Calls `onOverrun`
  * if `body` has not ended `shutdownGraceMs` later.
@@ -67,7 +82,7 @@ export async function runWithDeadline<T>(
 	log: Log,
 ): Promise<T> {
 	const aborter = new AbortController();
-	const signal = allowManyListeners(aborter.signal);
+	const signal = allowManyListeners(AbortSignal.any([aborter.signal, leftovers.signal]));
 	const abort = (reason: string) => aborter.abort(new DeadlineError(reason));
 	const deadline = setTimeout(
 		() => abort(`timed out after ${deadlineSeconds} s`),
@@ -107,6 +122,7 @@ export async function runHandler(
 		logToStderr(...args);
 		journalLog(journal)(...args);
 	};
+	const endsAt = performance.now() + deadlineSeconds * 1000;
 	try {
 		// The summary goes only to stderr, so that idle runs do not fill the journal.
 		logToStderr('info', await runWithDeadline(deadlineSeconds, onOverrun, body, log));
@@ -117,6 +133,7 @@ export async function runHandler(
 		log('error', `${name}: ${messageOf(error)}`, stack);
 		process.exitCode = exitCodeOf(error);
 	}
+	endAtDeadline(endsAt - performance.now());
 	await journal.end();
 }
 
