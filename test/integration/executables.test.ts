@@ -3,7 +3,7 @@
  */
 
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { expectOneLogLine, runBundle } from '#test/support/bundle.ts';
@@ -106,6 +106,21 @@ describe('executables', { concurrency: 3 }, () => {
 		const firstInode = await run();
 		assert.equal(await run(), firstInode);
 		writeFileSync(file, readFileSync(file).fill('0', 0, 64));
+		assert.notEqual(await run(), firstInode);
+	});
+
+	test("a command keeps that cache in its user's own directory, and never runs one that others can write", async () => {
+		const HOME = join(shared.controller.dir, 'home');
+		mkdirSync(HOME, 0o700);
+		const file = join(HOME, '.cache/hostmonitor/hostmonitor.code.js.cache');
+		const run = async () => {
+			const env = { HOME, XDG_CACHE_HOME: '', CACHE_DIRECTORY: '' };
+			assert.equal((await runBundle('scripts/hostmonitor', ['--help'], '', env)).exitCode, 0);
+			return statSync(file).ino;
+		};
+		const firstInode = await run();
+		assert.equal(await run(), firstInode);
+		chmodSync(file, 0o666);
 		assert.notEqual(await run(), firstInode);
 	});
 

@@ -1,33 +1,51 @@
 /**
  * The launcher that `npm run build` installs as each executable. It runs the real code, which is in
  * `NAME.code.js` beside it, and saves V8's compiled code in the cache directory that systemd
- * provides to the agents. Node's built-in compile cache saves only half as much time, because it
- * omits functions that are compiled lazily, on their first call.
+ * provides to the agents, or for an operator's command in that user's own. Node's built-in compile cache
+ * saves only half as much time, because it omits functions that are compiled lazily, on their first call.
  */
 
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import * as fs from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { Script } from 'node:vm';
 
 const codeFile = __filename.replace(/\.js$/, '.code.js');
-const source = readFileSync(codeFile);
+const source = fs.readFileSync(codeFile);
 /**
  * The last line of the code is its hash. A cache file starts with the hash of the code that it was
  * compiled from.
  */
 const hash = source.subarray(-64);
-const cacheDirectory = process.env['CACHE_DIRECTORY'];
+const { CACHE_DIRECTORY, XDG_CACHE_HOME, HOME } = process.env;
+const cacheHome = XDG_CACHE_HOME || (HOME && join(HOME, '.cache'));
+const isCommand = basename(codeFile) === 'hostmonitor.code.js';
+const cacheDirectory =
+	CACHE_DIRECTORY || (isCommand && cacheHome && join(cacheHome, 'hostmonitor'));
 const cacheFile = cacheDirectory && join(cacheDirectory, `${basename(codeFile)}.cache`);
+
+/** The cache holds code that runs with this user's rights, so nobody else may be able to write it. */
+const isOwn = ({ uid, mode }: fs.Stats) => uid === process.geteuid?.() && (mode & 0o022) === 0;
 
 function readCompiled(path: string): Buffer | undefined {
 	try {
-		const cacheContent = readFileSync(path);
-		return hash.equals(cacheContent.subarray(0, hash.length))
-			? cacheContent.subarray(hash.length)
+		const file = fs.openSync(
+			path,
+			fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK,
+		);
+		const content = isOwn(fs.fstatSync(file)) ? fs.readFileSync(file) : undefined;
+		fs.closeSync(file);
+		return content?.subarray(0, hash.length).equals(hash)
+			? content.subarray(hash.length)
 			: undefined;
 	} catch {
 		return undefined; // no cache file yet
 	}
+}
+
+/** Creates a directory only inside one of this user's own. `sudo` may have kept another user's `HOME`. */
+function isOwnDirectory(path: string): boolean {
+	if (!fs.existsSync(path) && isOwnDirectory(dirname(path))) fs.mkdirSync(path, 0o700);
+	return isOwn(fs.statSync(path));
 }
 
 const cachedData = cacheFile ? readCompiled(cacheFile) : undefined;
@@ -39,13 +57,14 @@ if (cacheFile && (!cachedData || script.cachedDataRejected)) {
 	process.once('exit', () => {
 		const temporary = `${cacheFile}.${process.pid}`;
 		try {
-			const cacheContent = Buffer.concat([hash, script.createCachedData()]);
+			if (!isOwnDirectory(dirname(cacheFile))) return;
+			const content = Buffer.concat([hash, script.createCachedData()]);
 			// A damaged cache would crash V8, so flush it to disk before renaming it into place.
-			writeFileSync(temporary, cacheContent, { flush: true });
-			renameSync(temporary, cacheFile);
+			fs.writeFileSync(temporary, content, { flush: true, flag: 'wx', mode: 0o600 });
+			fs.renameSync(temporary, cacheFile);
 		} catch {
 			// The disk may be full. The next run tries again.
-			if (existsSync(temporary)) rmSync(temporary);
+			if (fs.existsSync(temporary)) fs.rmSync(temporary);
 		}
 	});
 }
