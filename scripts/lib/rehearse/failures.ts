@@ -14,6 +14,8 @@ export interface Failure {
 	readonly name: string;
 	/** Every host that the failure may affect. */
 	readonly hosts: readonly string[];
+	/** The cloud has no other hosts in this failure, also if `hosts` is only a sample. */
+	readonly hitsAllHosts?: true;
 	readonly inject: (testbed: Testbed, repairSeconds?: number) => void;
 	/** When the operator arrives, for a failure that takes longer than usual to unfold. */
 	readonly operatorArrivalMinutes?: number;
@@ -28,6 +30,9 @@ export interface Failure {
 }
 
 const minute = 60;
+
+/** A failure of all hosts is simulated with at most this many, because its time grows with their number. */
+const maxSimulatedHosts = 40;
 
 /**
  * Chooses the hosts that fail: `chosenHost` and its rack, or else an ordinary host in the largest
@@ -57,8 +62,13 @@ function chooseVictims(
 		.filter(({ length }) => length > 0)
 		.sort((a, b) => rank(a[0] ?? '') - rank(b[0] ?? '') || b.length - a.length);
 	const others = byRank(otherRacks.flat());
+	const sampled =
+		candidates.size > maxSimulatedHosts
+			? new Set([...rack, ...others].slice(0, maxSimulatedHosts))
+			: null;
 	return {
-		allHosts: [...candidates],
+		allHosts: sampled ? [...candidates].filter((host) => sampled.has(host)) : [...candidates],
+		isSample: sampled !== null,
 		brokenBmcHost: hostsWithBrokenBmc.filter((host) => candidates.has(host)).slice(0, 1),
 		rack,
 		firstHost: rack.slice(0, 1),
@@ -183,8 +193,9 @@ export function failuresOf(
 		!!vital &&
 			otherRackHost.length > 0 && {
 				id: 'network',
-				name: `all hosts lose their ${vital} network, then one crashes`,
+				name: `all hosts lose their ${vital} network, then one crashes${victims.isSample ? ` (a sample of ${allHosts.length})` : ''}`,
 				hosts: allHosts,
+				hitsAllHosts: true,
 				repairText: 'repairs the network',
 				inject: (testbed) => {
 					loseSwitch(testbed, vital, allHosts);

@@ -38,6 +38,8 @@ export interface RehearsalInput {
 	readonly hasEvents?: boolean;
 	/** Masakari is reached without Keystone, so no VM can be listed. */
 	readonly lacksKeystone?: boolean;
+	/** Masakari's `host_failure_recovery_threads`, if the configuration has it. */
+	readonly recoveryThreads?: number | undefined;
 	/** There is no fencing file, and KV has no result of a fencing check that would show BMCs. */
 	readonly lacksFencingFile?: boolean;
 }

@@ -329,8 +329,12 @@ export async function runFailure(
 	input: RehearsalInput,
 	signal: AbortSignal,
 ): Promise<FinishedRun> {
+	const involved = new Set([...failure.hosts, ...input.controllers]);
+	const healthyHosts = input.healthyHosts.filter(
+		(host) => !failure.hitsAllHosts || involved.has(host),
+	);
 	const testbed = new Testbed(
-		input,
+		{ ...input, healthyHosts },
 		failure.hosts,
 		failure.operatorArrivalMinutes ? failure.operatorArrivalMinutes * 60 : earlyArrivalSeconds,
 	);

@@ -64,6 +64,7 @@ export class Testbed {
 		this.input = input;
 		this.operatorArrivesAt = operatorArrivesAt;
 		cloud.skipsIdleCycles = true;
+		cloud.engine.threads = input.recoveryThreads ?? cloud.engine.threads;
 		cloud.nova.picksOnlyWorkingHosts = true;
 		// Watches react only seconds sooner than checks do. If all hosts of a large cloud fail, their
 		// handlers would take most of the run time.

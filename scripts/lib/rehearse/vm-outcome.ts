@@ -7,7 +7,6 @@
 import { countText } from '#core/messages/text.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
-import { threads } from '../simulator/masakari-engine.ts';
 import { durationRangeText } from './phrases.ts';
 import type { Recorder } from './recorder.ts';
 import type { Testbed } from './testbed.ts';
@@ -31,7 +30,8 @@ export function vmOutcomeOf(testbed: Testbed, { vmOutages }: Recorder): VmOutcom
 	const { cloud, masakariWaitSeconds } = testbed;
 	const outages = [...vmOutages];
 	const skippedWait = masakariWaitSeconds - cloud.engine.waitSeconds;
-	const furtherMoves = (Math.ceil(assumedVmsPerHost / threads) - 1) * assumedTimes.recovery.seconds;
+	const furtherMoves =
+		(Math.ceil(assumedVmsPerHost / cloud.engine.threads) - 1) * assumedTimes.recovery.seconds;
 	const times = outages.flatMap(([, { seconds, isMoved }]) => {
 		if (seconds === null) return [];
 		return isMoved ? [seconds + skippedWait, seconds + skippedWait + furtherMoves] : [seconds];

@@ -22,8 +22,8 @@ interface Surroundings {
 
 /** Nova's `rpc_response_timeout`, and the interval at which the engine retries a notification. */
 const [rpcTimeoutSeconds, retrySeconds] = [60, 120];
-/** Masakari's `host_failure_recovery_threads`, and its `notifications_expired_interval`. */
-export const [threads, expirySeconds] = [3, 86_400];
+/** Masakari's defaults of `host_failure_recovery_threads` and `notifications_expired_interval`. */
+export const [defaultThreads, expirySeconds] = [3, 86_400];
 const [user, pollSeconds] = ['masakari', 6];
 
 export class MasakariEngine {
@@ -32,6 +32,8 @@ export class MasakariEngine {
 	retries = true;
 	/** Its `wait_period_after_service_update`. */
 	waitSeconds = 0;
+	/** Its `host_failure_recovery_threads`. */
+	threads = defaultThreads;
 	/** Its `wait_period_after_evacuation`. */
 	moveTimeoutSeconds = 90;
 	/** False where Nova's short and full host names differ: it then takes each VM for moved at once. */
@@ -206,7 +208,7 @@ export class MasakariEngine {
 		let haveAllMoved = true;
 		while (waiting.length > 0) {
 			// The real threads each take the next VM as soon as they are free.
-			let moves = waiting.splice(0, threads).map((vm) => this.#moveLocked(vm, host, target));
+			let moves = waiting.splice(0, this.threads).map((vm) => this.#moveLocked(vm, host, target));
 			while (moves.length > 0) {
 				const steps = moves.map((move) => move.next());
 				haveAllMoved &&= steps.every(({ value }) => value !== false);
