@@ -1,11 +1,18 @@
 /** Reads the parts of an observation that come from Nova: its compute services, and the VMs of failed hosts. */
 
+import type { EpochMs } from '../base/time.ts';
 import type { Context } from '../context.ts';
-import { hostsNeedingVmList, nameInMasakari, needsSecondSource } from '../decide/gates/disks.ts';
+import {
+	hostsNeedingVmList,
+	isOnlyWaiting,
+	nameInMasakari,
+	needsSecondSource,
+} from '../decide/gates/disks.ts';
 import { mayEndQueueHold } from '../decide/gates/kept-queue.ts';
 import { evaluateHosts } from '../decide/host/evaluate.ts';
 import { hostsOfConsul } from '../decide/network/masakari-names.ts';
 import { servicesByName } from '../decide/network/service-names.ts';
+import type { HeldVms } from '../io/openstack/held-vms-file.ts';
 import type { Nova, NovaFailure, NovaResult } from '../io/openstack/nova-client.ts';
 import { reasons } from '../messages/reasons.ts';
 import { rekeyByHost } from '../model/host-match.ts';
@@ -112,33 +119,66 @@ async function readVmsForGate(
 /** Nova is asked for the VMs of this many hosts at a time. */
 const maxParallelVmLists = 32;
 
+/** The list of a host that is only waiting is read again after this time. One observation renews only a few. */
+const [heldListAgeMs, maxRenewedLists] = [300_000, 4];
+
+/** Returns the kept lists that this observation uses in place of new ones. */
+function usableLists(kept: HeldVms, waiting: readonly string[], { now }: World) {
+	const ageOf = (host: string) => Math.abs(now - (kept.get(host)?.at ?? Infinity));
+	const known = waiting.filter((host) => ageOf(host) < 2 * heldListAgeMs);
+	const due = known.filter((host) => ageOf(host) >= heldListAgeMs).slice(0, maxRenewedLists);
+	return new Map([...kept].filter(([host]) => known.includes(host) && !due.includes(host)));
+}
+
 /**
- * Adds to the world the VMs of its failed hosts and of `extraHosts`. That is needed only if a gate
+ * Adds to the world the VMs of its failed hosts and of `freshHosts`. That is needed only if a gate
  * depends on them: with `vm_disks: ask`, or without a login in RabbitMQ.
- * Hosts in `cached` are not read again.
+ *
+ * Hosts in `cached` are not read again. Nor are hosts that are only waiting, whose lists would otherwise keep
+ * Nova from answering about a host that needs a step. The last check before a step names them in `freshHosts`.
  */
 export async function readVmsIntoWorld<W extends World>(
 	world: W,
-	{ nova }: Context,
+	{ nova, heldVms }: Context,
 	cached?: World['vms'],
-	extraHosts: readonly string[] = [],
+	freshHosts: readonly string[] = [],
 ): Promise<W> {
 	if (!needsVmLists(world.settings)) return world;
 	const evaluated = evaluateHosts(world);
+	const hosts = [...new Set([...hostsNeedingVmList(evaluated, world.settings), ...freshHosts])];
+	const waiting = [...evaluated.values()].flatMap((facts) =>
+		isOnlyWaiting(facts, world) ? facts.host : [],
+	);
+	const kept: HeldVms = (waiting.length > 0 && heldVms?.read()) || new Map();
+	const usable = usableLists(
+		kept,
+		waiting.filter((host) => !freshHosts.includes(host)),
+		world,
+	);
+	const renewed = new Map<string, { at: EpochMs; vms: readonly Vm[] } | null>();
 	const readVms = async (host: string, name: string): Promise<VmsOnHost> => {
+		const earlier = usable.get(host);
+		if (earlier) return { ok: true, value: earlier.vms };
 		if (!nova) return { ok: false, error: reasons.noKeystone };
 		const last = evaluated.get(host)?.last;
-		return readVmsForGate(
+		const list = await readVmsForGate(
 			name,
 			nova,
 			(vms) => needsSecondSource(vms, last) || mayEndQueueHold(vms, last, world.settings),
 		);
+		renewed.set(host, list.ok ? { at: world.now, vms: list.value } : null);
+		return list;
 	};
-	const hosts = new Set([...hostsNeedingVmList(evaluated, world.settings), ...extraHosts]);
-	const lists = await mapWithLimit([...hosts], maxParallelVmLists, async (host) => {
+	const lists = await mapWithLimit(hosts, maxParallelVmLists, async (host) => {
 		const name = nameInMasakari(host, world);
 		return name ? [[host, cached?.get(host) ?? (await readVms(host, name))] as const] : [];
 	});
+	if (waiting.some((host) => renewed.has(host))) {
+		const current = waiting.map(
+			(host) => [host, renewed.has(host) ? renewed.get(host) : kept.get(host)] as const,
+		);
+		heldVms?.write(new Map(current.flatMap(([host, list]) => (list ? [[host, list]] : []))));
+	}
 	return { ...world, vms: new Map(lists.flat()) };
 }
 

@@ -32,6 +32,7 @@ import { startKdumpListener } from '../io/kdump.ts';
 import type { Authorize } from '../io/openstack/api-request.ts';
 import { openConfiguredAuthorize } from '../io/openstack/authorize.ts';
 import { readPools } from '../io/openstack/cinder-client.ts';
+import { openHeldVmsFile } from '../io/openstack/held-vms-file.ts';
 import { openHostListFile } from '../io/openstack/host-list-file.ts';
 import { openMasakari } from '../io/openstack/masakari-client.ts';
 import { openNova } from '../io/openstack/nova-client.ts';
@@ -148,6 +149,7 @@ export async function openContextWith(
 		hubOutage: openHubOutageRecord(config.cacheDir, self, bootId, env),
 		previousObservationAt: readObservationTime(config.cacheDir),
 		novaRecord: openNovaRecord(config.cacheDir),
+		...(!known.isCommand && { heldVms: openHeldVmsFile(config.cacheDir) }),
 		readMode: openModeReader(config.file),
 		clock: steadyClock(systemClock),
 		kv,

@@ -297,7 +297,7 @@ export const siteSettings = section({
 	cache_dir: setting(pathOf('a directory'), {
 		default: '/var/cache/hostmonitor',
 		description:
-			"The directory in which each controller caches its Keystone token and the capacity forecast. While Consul's KV store is unavailable, the controller also keeps unsent events and the time of that outage there. The file `nova-has-answered` records that this cloud has a Nova, so that hosts stay held if KV is lost while Nova is down. The directory must belong to the user of the Consul agents, and no other user may be able to write to it.",
+			"The directory in which each controller caches its Keystone token, the capacity forecast and the VMs of held hosts. While Consul's KV store is unavailable, the controller also keeps unsent events and the time of that outage there. The file `nova-has-answered` records that this cloud has a Nova, so that hosts stay held if KV is lost while Nova is down. The directory must belong to the user of the Consul agents, and no other user may be able to write to it.",
 	}),
 	metrics_dir: setting(pathOf('a directory'), {
 		description:
