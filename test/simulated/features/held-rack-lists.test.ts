@@ -27,11 +27,31 @@ test('a held rack costs at most three times the lists of VMs that it costs with 
 	assert.ok(ask <= 3 * shared, `${ask} against ${shared}`);
 });
 
-test('a local disk that comes during the hold of a rack is seen before the power-off of its host', async () => {
-	const { hostsOf } = await play({
+test('a local disk that comes during the hold of a rack is seen before the fencing of its host begins', async () => {
+	const { hostsOf, cloud } = await play({
 		otherSettings: { vm_disks: 'ask' },
-		change: ({ nova, time }) =>
-			time.at(dueAt - 30, () => Object.assign(nova.addVm('n02'), { hasLocalDisk: true })),
+		change: ({ nova, controllers, time }) =>
+			time.at(dueAt - 30, () => {
+				Object.assign(nova.addVm('n01'), { hasLocalDisk: true });
+				// As if the kept lists had just been renewed.
+				for (const { heldVms } of controllers)
+					for (const list of heldVms?.values() ?? []) Object.assign(list, { at: time.wallTimeMs });
+			}),
 	});
-	assert.deepEqual([hostsOf('power-off'), hostsOf('report')], Array(2).fill(['n01', 'n03']));
+	assert.deepEqual([hostsOf('power-off'), hostsOf('report')], Array(2).fill(['n02', 'n03']));
+	assert.ok(!cloud.kv.readAll().entries.some(({ Key }) => Key.endsWith('incidents/n01')));
+});
+
+test('a host of a rack keeps its power if a migration has begun since the last list of its VMs', async () => {
+	const { hostsOf } = await play({
+		change: ({ nova, time }) => {
+			const [vm = assert.fail()] = nova.vmsOn('n03');
+			// The task shows only between the readings of the whole list.
+			nova.onListing = () => {
+				vm.task = null;
+				time.after(0, () => Object.assign(vm, { task: 'migrating' }));
+			};
+		},
+	});
+	assert.deepEqual(hostsOf('power-off'), ['n01', 'n02']);
 });
