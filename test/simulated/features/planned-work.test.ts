@@ -6,7 +6,7 @@ import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { pause, resume } from '#cli/operate/overrides/pause.ts';
 import { returnHost } from '#cli/operate/return/command.ts';
 import { status } from '#cli/operate/status/command.ts';
-import { migrateLive } from '#cli/simulator/migration.ts';
+import { migrateLive } from '#cli/simulator/live-migration.ts';
 import { afterReboot, startCloud } from './operated-cloud.ts';
 
 type Story = Awaited<ReturnType<typeof startCloud>>;

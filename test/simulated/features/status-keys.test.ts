@@ -9,7 +9,7 @@ import { hosts } from '#cli/operate/hosts.ts';
 import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { returnHost } from '#cli/operate/return/command.ts';
 import { status } from '#cli/operate/status/command.ts';
-import { migrateLive } from '#cli/simulator/migration.ts';
+import { migrateLive } from '#cli/simulator/live-migration.ts';
 import { decodeValue } from '#core/schema/kv/entry.ts';
 import { statusFolder, writerKey } from '#core/schema/kv/report-keys.ts';
 import { startCloud } from './operated-cloud.ts';

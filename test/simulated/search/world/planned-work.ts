@@ -1,6 +1,7 @@
 /** The verbs for an operator's work that takes several steps: moving VMs, and retiring a host. */
 
-import { migrateCold, migrateLive, revertResize } from '#cli/simulator/migration.ts';
+import { migrateLive } from '#cli/simulator/live-migration.ts';
+import { migrateCold, revertResize } from '#cli/simulator/resize.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { rackSize } from '../story.ts';
 import type { World } from './world.ts';

@@ -1,0 +1,52 @@
+/** Simulates a live migration. The guest switches to the destination before Nova records its new host. */
+
+import { begin, end, mayMove, setStatus, take } from './migration.ts';
+import type { VirtualNova } from './virtual-nova.ts';
+import type { VirtualVm } from './virtual-vm.ts';
+
+/** Nova's `rpc_response_timeout`. */
+const rpcTimeoutSeconds = 60;
+
+/** Returns false if Nova would refuse. Copying the memory takes `seconds`. */
+export function migrateLive(
+	nova: VirtualNova,
+	vm: VirtualVm,
+	to: string,
+	seconds: number,
+): boolean {
+	if (!mayMove(nova, vm, to)) return false;
+	const [from, move] = [vm.host, begin(nova, vm, 'live-migration', to, 'preparing')];
+	const works = (host: string) =>
+		nova.cloud.networks.on(nova.network).isOnline(host) && nova.canWrite(host);
+	let isBroken = false;
+	const isCutShort = () => {
+		isBroken ||= !works(from) || !works(to) || vm.copies.get(from)?.isBroken !== false;
+		return isBroken;
+	};
+	const rollBack = (status: string) => {
+		if (vm.task === 'migrating') nova.update(vm, { task: null });
+		end(move, status, 'failed');
+	};
+	// Only the destination stores the new host. If it does not answer, the source still ends the record.
+	const finish = () => {
+		if (!nova.sendsHeartbeats(to) || !vm.copies.has(to) || vm.task !== 'migrating')
+			return nova.cloud.time.after(rpcTimeoutSeconds, () => end(move, 'completed', 'failed'));
+		nova.update(vm, { host: to, task: null });
+		end(move, 'completed', 'finished');
+	};
+	const switchGuest = () => {
+		if (isBroken || vm.task !== 'migrating' || !nova.canStartVms(to)) return rollBack('failed');
+		setStatus(move, 'running');
+		vm.copies.delete(from);
+		vm.copies.set(to, { isBroken: false });
+		take(move, 'switched', finish);
+	};
+	const copyMemory = () => {
+		if (isBroken) return rollBack('error');
+		setStatus(move, 'running');
+		take(move, 'copy-memory', switchGuest, { seconds, isCutShort });
+	};
+	nova.update(vm, { task: 'migrating' });
+	take(move, 'pre-live', copyMemory, { isCutShort, host: from });
+	return true;
+}
