@@ -74,7 +74,13 @@ function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): Even
 	);
 	const evidence = sentences(harm, wording.evidence);
 	const worded = reworded(found, { ...wording, evidence });
-	const trigger = triggerOf('host-recovered', [host, opened_at], worded);
+	// An owner's revert can page after the all-clear. Its repair is then further good news.
+	const repairs = list?.migrations?.filter(({ needs_operator }) => needs_operator) ?? [];
+	const trigger = triggerOf(
+		'host-recovered',
+		[host, opened_at, ...repairs.slice(-1).map(({ id }) => id)],
+		worded,
+	);
 	const outcome = {
 		wasPoweredOff: wasPoweredOff(recovery),
 		failedAtMs: failureTimeMs(incident),
