@@ -51,7 +51,7 @@ export function addEarlierEvacuations(
 	}
 }
 
-function pickDestination(nova: VirtualNova, from: string, named?: string): string | null {
+export function pickDestination(nova: VirtualNova, from: string, named?: string): string | null {
 	const targets = (named ? [named] : nova.cloud.hosts)
 		.filter((host) => host !== from && nova.isSchedulable(host) && !nova.fullHosts.has(host))
 		.filter((host) => !nova.picksOnlyWorkingHosts || nova.canStartVms(host));

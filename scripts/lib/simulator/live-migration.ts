@@ -1,6 +1,7 @@
 /** Simulates a live migration. The guest switches to the destination before Nova records its new host. */
 
-import { begin, end, mayMove, setStatus, take } from './migration.ts';
+import { pickDestination } from './evacuation.ts';
+import { begin, end, isLive, mayMove, setStatus, take } from './migration.ts';
 import type { VirtualNova } from './virtual-nova.ts';
 import type { VirtualVm } from './virtual-vm.ts';
 
@@ -48,5 +49,20 @@ export function migrateLive(
 	};
 	nova.update(vm, { task: 'migrating' });
 	take(move, 'pre-live', copyMemory, { isCutShort, host: from });
+	return true;
+}
+
+/**
+ * The request of the API, for which the scheduler chooses or checks the destination. Returns false for a 409.
+ * Nova answers before it schedules, so only the record and the action log show a failure.
+ */
+export function requestLiveMigration(nova: VirtualNova, vm: VirtualVm, named?: string): boolean {
+	if (!isLive(vm)) return false;
+	const to = pickDestination(nova, vm.host, named);
+	if (to && migrateLive(nova, vm, to, vm.copySeconds)) return true;
+	begin(nova, vm, 'live-migration', to ?? '', 'error');
+	const error = to ? 'Migration pre-check error' : 'No valid host was found. ';
+	const event = { name: 'conductor_live_migrate_instance', host: null, error, hasEnded: true };
+	vm.events.set(vm.actions[0]?.request ?? '', event);
 	return true;
 }

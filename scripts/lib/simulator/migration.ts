@@ -102,8 +102,11 @@ export function send(
 	else nova.broker.enqueue(host, deliver);
 }
 
+export const isLive = ({ status, task }: VirtualVm): boolean =>
+	['ACTIVE', 'PAUSED'].includes(status) && !task;
+
 export function mayMove(nova: VirtualNova, vm: VirtualVm, to: string): boolean {
 	const isReady = nova.canStartVms(vm.host) && nova.canStartVms(to) && nova.isSchedulable(to);
-	const runs = vm.status === 'ACTIVE' && !vm.task && vm.copies.get(vm.host)?.isBroken === false;
+	const runs = isLive(vm) && vm.copies.get(vm.host)?.isBroken === false;
 	return runs && isReady && nova.isUp(vm.host);
 }

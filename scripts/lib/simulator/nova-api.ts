@@ -9,6 +9,7 @@ import {
 	type Vm,
 } from '#core/model/openstack.ts';
 import { evacuate } from './evacuation.ts';
+import { requestLiveMigration } from './live-migration.ts';
 import type { Process } from './process.ts';
 import { inService, type ServiceFlags, type VirtualNova } from './virtual-nova.ts';
 import type { VirtualVm } from './virtual-vm.ts';
@@ -59,11 +60,17 @@ export function openNovaApi(
 			nova.editService(host, change);
 			return { ok: true, value: null };
 		});
+	const setStatus = (host: string, change: Partial<ServiceFlags>) =>
+		request((): NovaResult<null> => {
+			if (!isListed(host)) return refusal(500);
+			nova.editService(host, change);
+			return { ok: true, value: null };
+		});
 	const msOf = (seconds: number) => time.epochMs + seconds * 1000;
 	const describeVm = (vm: VirtualVm): Vm => {
-		const { id, name, project, status, task, power, host, flavor } = vm;
+		const { id, name, project, status, task, power, host, flavor, memoryMb } = vm;
 		return {
-			...{ id, name, status, power, host, flavor },
+			...{ id, name, status, power, host, flavor, memoryMb },
 			fault: status === 'ERROR' ? vm.fault : null,
 			updatedAt: msOf(vm.updatedAt),
 			arrivedAt: msOf(vm.arrivedAt),
@@ -107,7 +114,7 @@ export function openNovaApi(
 					.filter(({ vm }) => vm.state !== 'deleted' && isListed(vm.host))
 					.sort((a, b) => b.id - a.id)
 					.map(({ id, vm, type, status, from, to, createdAt, updatedAt }) => ({
-						...{ id, vm: vm.id, type, status, from, to },
+						...{ id, vm: vm.id, type, status, from, to: to || null },
 						...{ createdAt: msOf(createdAt), updatedAt: msOf(updatedAt) },
 					})),
 			),
@@ -186,6 +193,14 @@ export function openNovaApi(
 				return status === 200 ? { ok: true, value: null } : refusal(status);
 			});
 		},
+		migrateVmLive: (id, host) =>
+			requestAbout(id, (vm) =>
+				requestLiveMigration(nova, vm, host ?? undefined)
+					? { ok: true, value: null }
+					: refusal(409),
+			),
+		disable: ({ host }, disabledReason) => setStatus(host, { isEnabled: false, disabledReason }),
+		enable: ({ host }) => setStatus(host, { isEnabled: true, disabledReason: null }),
 		forceDown: ({ host }) => update('force-down', host, { isForcedDown: true }),
 		forceUp: ({ host }) => update('enable', host, { isForcedDown: false }),
 		returnToService: ({ host }) => update('enable', host, inService),

@@ -31,7 +31,7 @@ export function migrateCold(
 	to: string,
 	seconds: number,
 ): boolean {
-	if (!mayMove(nova, vm, to)) return false;
+	if (vm.status !== 'ACTIVE' || !mayMove(nova, vm, to)) return false;
 	const move = begin(nova, vm, 'resize', to, 'pre-migrating');
 	const started = expecting(move, 'resize_finish', () => {
 		startGuest(move, 'resized');

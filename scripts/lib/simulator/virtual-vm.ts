@@ -20,6 +20,9 @@ export class VirtualVm {
 	name: string;
 	project: string | undefined;
 	flavor = 'small';
+	memoryMb = 2048;
+	/** How long a live migration copies its memory. With the other steps, that gives the 12 s that one vendor has measured. */
+	copySeconds = 8;
 	hasLocalDisk = false;
 	/** Its disk is a file on a store that all hosts share. A resize copies it, as it does a local disk. */
 	hasDiskFile = false;
@@ -83,6 +86,7 @@ export interface VirtualMigration {
 	readonly vm: VirtualVm;
 	readonly type: string;
 	readonly from: string;
+	/** Empty if the scheduler has found no host. */
 	readonly to: string;
 	readonly createdAt: number;
 	updatedAt: number;

@@ -47,10 +47,10 @@ async function readNextStep(
 	host: SegmentHost,
 	stored: Stored,
 	context: Context,
-	lacksRequiredBaseline: boolean,
+	origin: { readonly lacksRequiredBaseline: boolean; readonly isByOperator: boolean },
 ): Promise<ReturnStep> {
 	const { nova } = context;
-	const facts = { host, before: storedBaseline(host, stored), lacksRequiredBaseline };
+	const facts = { host, before: storedBaseline(host, stored), ...origin };
 	if (nova === null) return nextReturnStep({ ...facts, evacuations: [] });
 	const service = await nova.readService(host.name);
 	if (!service.ok) return stepAfterError(service);
@@ -137,12 +137,10 @@ export async function undoRecovery(
 	const lacksBaseline = !hasBaseline(host, stored);
 	let current: SegmentHost = wasReserved(host, stored) ? { ...host, reserved: true } : host;
 	for (let pass = 0; pass < maxPasses; pass++) {
-		const step = await readNextStep(
-			current,
-			stored,
-			context,
-			lacksBaseline && initiator === 'itself',
-		);
+		const step = await readNextStep(current, stored, context, {
+			lacksRequiredBaseline: lacksBaseline && initiator === 'itself',
+			isByOperator: initiator === 'person',
+		});
 		if (step.kind === 'done') {
 			await recordInService(host, stored, context);
 			return { kind: 'done', host: current };

@@ -13,7 +13,9 @@ import {
 	lastClosedIncident,
 } from '../../decide/incident/return-to-service.ts';
 import { reasons } from '../../messages/reasons.ts';
+import { fixes } from '../../messages/text.ts';
 import type { Baseline, Heartbeats } from '../../model/annotations.ts';
+import { isDrainReason } from '../../model/drain.ts';
 import { hostOfRecord } from '../../model/incident.ts';
 import type { ComputeService, Evacuation, SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -28,6 +30,8 @@ interface ReturningHost {
 	readonly before?: Baseline | undefined;
 	/** The baseline is required but missing, so an operator may have disabled the host. */
 	readonly lacksRequiredBaseline?: boolean;
+	/** An operator has asked for the return. That also ends a drain which the host's failure has interrupted. */
+	readonly isByOperator?: boolean;
 	readonly evacuations: readonly Evacuation[];
 	readonly heartbeats?: Heartbeats | undefined;
 }
@@ -56,8 +60,14 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
 	}
 	const disabled = !host.reserved && disabledByOperator(service, before);
-	if (disabled) {
+	const isDrained = !!disabled && isDrainReason(disabled.reason);
+	const hasFailedSince = service.isForcedDown || !isDrainReason(service.disabledReason);
+	if (disabled && !(isDrained && hasFailedSince && returning.isByOperator)) {
 		const why = reasons.disabledByOthers(disabled.reason);
+		if (isDrained) {
+			const command = hasFailedSince ? fixes.return(host) : fixes.clearMaintenance(host);
+			return { kind: 'refuse', why, remedy: `If the work is done, run: ${command}` };
+		}
 		const isUntouched = !host.on_maintenance && !service.isForcedDown && evacuations.length === 0;
 		const remedy = isUntouched ? reasons.enableInNova(host) : reasons.enableByHand(host);
 		return { kind: 'refuse', why, remedy };

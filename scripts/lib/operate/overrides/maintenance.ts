@@ -37,6 +37,9 @@ import {
 } from '../../cli/override-arguments.ts';
 import { untilText } from '../../cli/tables.ts';
 import { remainingCapacityLines } from '../capacity.ts';
+import { enableDrainedHosts } from '../drain/enable.ts';
+import { migrationDeadlineSeconds, openMigrator } from '../drain/migrate.ts';
+import { moveBack, moveBackOption } from '../drain/move-back.ts';
 import { outageLines, remainingOutageLines } from './effects.ts';
 import { compareMaintenanceWithNova } from './maintenance-in-nova.ts';
 import { releaseHoldIfConfirmed, releaseOptions } from './release.ts';
@@ -76,9 +79,10 @@ async function askToEnd(toEnd: MaintenancesByHost, call: Call): Promise<void> {
 async function clearMaintenance(
 	hostArguments: readonly string[],
 	call: Call,
-	values: Values<typeof releaseOptions>,
+	values: Values<typeof maintenanceOptions>,
 ): Promise<Result> {
 	const operator = await call.open(call, values);
+	const migrator = values['move-back'] && (await openMigrator(call, operator));
 	const stored = await readStored(operator);
 	const known = await readKnownHosts(operator, stored);
 	const hosts = resolveHosts(hostArguments, new Set([...known, ...hostsInKv(stored)]));
@@ -123,20 +127,21 @@ async function clearMaintenance(
 		},
 	);
 	const hasKept = keptLines().length > 0;
-	return {
-		output: [
-			...(cleared.size > 0 ? [`No longer in maintenance: ${nameListText([...cleared])}.`] : []),
-			...(cleared.size > 0 || hasKept ? [] : [`Not in maintenance: ${nameListText(hosts)}.`]),
-			...maintenanceLines("Ended a colleague's maintenance", ended),
-			...keptLines(),
-			...(needsConsent && values['dry-run']
-				? ['A real run needs your confirmation, or --yes.']
-				: []),
-			...consulMaintenanceLines(hosts, stored),
-			...remainingOutageLines(stored, [...cleared]),
-			...warnings,
-		],
-	};
+	const isDryRun = !!values['dry-run'];
+	const enabled = await enableDrainedHosts(hosts, operator, { isDryRun });
+	const lines = [
+		...(cleared.size > 0 ? [`No longer in maintenance: ${nameListText([...cleared])}.`] : []),
+		...(cleared.size > 0 || hasKept ? [] : [`Not in maintenance: ${nameListText(hosts)}.`]),
+		...maintenanceLines("Ended a colleague's maintenance", ended),
+		...keptLines(),
+		...(needsConsent && values['dry-run'] ? ['A real run needs your confirmation, or --yes.'] : []),
+		...consulMaintenanceLines(hosts, stored),
+		...remainingOutageLines(stored, [...cleared]),
+		...warnings,
+		...enabled.lines,
+	];
+	const result: Result = { output: lines, ...(!enabled.isComplete && { exit: 1 }) };
+	return migrator ? moveBack(hosts, migrator, { isDryRun, before: result }) : result;
 }
 
 const maintenanceOptions = {
@@ -146,7 +151,13 @@ const maintenanceOptions = {
 		help: 'how long it lasts, such as 30m or 2h. Default: until you clear it',
 	},
 	force: { help: 'accept a host that Consul does not list yet' },
-	clear: { help: 'end the maintenance. It is no error if there is none' },
+	clear: {
+		help: [
+			'end the maintenance, and enable a host that `drain` has disabled in Nova. It is no',
+			'error if there is no maintenance',
+		],
+	},
+	'move-back': moveBackOption,
 	...releaseOptions,
 	yes: {
 		help: [
@@ -178,6 +189,7 @@ async function runMaintenance(
 	if (misplacedOption) throw new UsageError(`--clear takes no --${misplacedOption}`);
 	if (values.clear) return clearMaintenance(hostArguments, call, values);
 
+	if (values['move-back']) throw new UsageError('only --clear takes --move-back');
 	const why = parseRequiredReason(values.reason);
 	const durationMs = parseDurationOption(values.for);
 	const operator = await call.open(call, values);
@@ -235,10 +247,14 @@ export const maintenance = defineCommand({
 	summary: 'exempt hosts from evacuation during planned work, or end that',
 	options: maintenanceOptions,
 	operands: { usage: 'HOST...', offers: 'hosts' },
-	usage: ({ reason, for: duration, force, 'dry-run': dryRun, clear, yes }, operands) => [
+	usage: (
+		{ reason, for: duration, force, 'dry-run': dryRun, clear, yes, 'move-back': back },
+		operands,
+	) => [
 		[operands, reason, `[${duration}]`, `[${force}]`, `[${yes}]`, `[${dryRun}]`],
-		[clear, operands, `[${yes}]`, `[${dryRun}]`],
+		[clear, operands, `[${back}]`, `[${yes}]`, `[${dryRun}]`],
 	],
+	deadlineSeconds: (values) => (values['move-back'] ? migrationDeadlineSeconds : undefined),
 	isAudited: true,
 	help: [
 		[
@@ -250,7 +266,8 @@ export const maintenance = defineCommand({
 		],
 		[
 			'Nova goes on sending VMs to a host in maintenance, unless you disable it there. A VM',
-			'that comes later is not evacuated either, but its outage causes a critical alert.',
+			'that comes later is not evacuated either, but its outage causes a critical alert. To',
+			'disable and empty a host first, use `hostmonitor drain`.',
 		],
 		[
 			'Each user has their own maintenance of a host, and the host is held until the last one',

@@ -5,21 +5,14 @@
 
 import { sentences } from '#checks/messages/parts.ts';
 import type { StartingHosts } from '#core/act/return/power-cycle.ts';
-import { type ReturnedHost, undoRecovery } from '#core/act/return/return-host.ts';
 import { HostmonitorError, InputError, UsageError, WriteError } from '#core/base/errors.ts';
 import type { UptimeSeconds } from '#core/base/time.ts';
-import { withLongNovaTimeout } from '#core/context.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { journalTexts } from '#core/messages/journal.ts';
-import { fixes, healthText, nameListText, networksText } from '#core/messages/text.ts';
-import { isUpNowhere } from '#core/model/health.ts';
-import { isEvacuationOver, wasPowerOffSent } from '#core/model/incident.ts';
-import { isLostNotification } from '#core/model/lost-recovery.ts';
-import type { SegmentHost } from '#core/model/openstack.ts';
+import { nameListText } from '#core/messages/text.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
-import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { timers } from '#core/model/timers.ts';
-import { type HostFacts, missingNetworksOf, type World } from '#core/model/world.ts';
+import type { World } from '#core/model/world.ts';
 import { observeWithMasakari } from '#core/observe/observe.ts';
 import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
 import { hasConsent } from '../../cli/consent.ts';
@@ -28,7 +21,9 @@ import type { OperatorContext } from '../../cli/operator.ts';
 import { type Arguments, dryRunOption, type Options, requireHosts } from '../../cli/options.ts';
 import { parseOptionalReason } from '../../cli/override-arguments.ts';
 import { printToStdout } from '../../cli/terminal.ts';
-import { lostEvacuationRefusal, lostNotificationText } from './lost.ts';
+import { migrationDeadlineSeconds, openMigrator } from '../drain/migrate.ts';
+import { moveBack, moveBackOption } from '../drain/move-back.ts';
+import { tryToReturn } from './attempt.ts';
 import { takePowerStep } from './power.ts';
 import { previewReturn } from './preview.ts';
 import { askAboutQueues, isAcceptedByYes, type QueueQuestion } from './queue.ts';
@@ -37,94 +32,6 @@ import { returnedText } from './result.ts';
 /** The interval between attempts, and how long the command keeps trying for a host that is back. */
 const [retryIntervalMs, timeoutSeconds] = [5000, 600];
 
-/**
- * Masakari changes no host while any notification of its segment is unfinished. Returns the words for
- * such a notification, or null if none is known. Throws if an engine has lost it, because waiting is useless.
- */
-async function readBlockingNotification(
-	{ name, segment }: SegmentHost,
-	world: World,
-	operator: OperatorContext,
-): Promise<string | null> {
-	const unfinished = await operator.masakari.listUnfinishedNotifications();
-	const hosts = world.masakari?.ok ? [...world.masakari.hosts.values()] : [];
-	const blocking = (unfinished.ok ? unfinished.rows : []).flatMap((row) => {
-		const host = hosts.find(({ uuid }) => uuid === row.source_host_uuid);
-		return host?.segment === segment ? [{ ...row, hostName: host.name }] : [];
-	});
-	const lost = blocking.find(({ uuid }) => isLostNotification(uuid, world));
-	if (lost)
-		throw new InputError(
-			`${name} is not returned to service: ${lostNotificationText(lost.uuid, lost.hostName)}`,
-		);
-	const [first] = blocking;
-	return first
-		? `Masakari changes no host of the segment ${segment} until its notification ${first.uuid} for ${first.hostName} has ended. Its status is "${first.status}".`
-		: null;
-}
-
-/** Says what a host needs that is not back. If it boots while its VMs are moving, they may run twice. */
-function stepBeforeReturn({ host, name, vector, incident }: HostFacts, { stored }: World): string {
-	if (incident && !isEvacuationOver(incident))
-		return `Its evacuation has not ended. Keep ${name} off until it has: hostmonitor status shows that. Then start the host, and run this command again.`;
-	const ifDown = incident && downVmsOn(host, stored).length > 0;
-	const start = wasPowerOffSent(incident)
-		? 'Start it first, or add --power-on.'
-		: 'Start it first.';
-	const step = isUpNowhere(vector) ? start : 'Repair its networks first.';
-	return ifDown
-		? `Some of its VMs are still down, so before you start it, run: ${fixes.restartVms({ name })}`
-		: step;
-}
-
-/**
- * Takes all steps that are possible now. Returns the host if it is in service, or else what it is
- * waiting for. Throws an InputError if the host must not be returned.
- */
-async function tryToReturn(
-	host: string,
-	world: World,
-	operator: OperatorContext,
-	printStep: (name: string, text: string) => void,
-): Promise<string | ReturnedHost> {
-	const facts = evaluateHost(host, world);
-	const { name, vector, verdict, upDespiteConsul } = facts;
-	const lost = facts.incident && lostEvacuationRefusal(host, world);
-	if (lost) throw new InputError(`${name} is not returned to service: ${lost}`);
-	if (verdict !== 'none')
-		throw new InputError(
-			`${name} is not back (${healthText(vector, upDespiteConsul)}), so it cannot return to service. ${stepBeforeReturn(facts, world)}`,
-		);
-	const { masakari, stored } = world;
-	if (!masakari?.ok) return `Masakari cannot be queried (${masakari?.error}).`;
-	const masakariHost = masakari.hosts.get(host);
-	if (masakariHost === undefined)
-		throw new InputError(
-			`${name} is in no failover segment of Masakari, so it cannot return to service.`,
-		);
-	if (stored.incidents[host])
-		return 'the controllers close its incident once it has stayed up for a while.';
-	// A host that boots joins its networks one by one.
-	const missing = missingNetworksOf(facts, world);
-	if (missing.length > 0)
-		return `it is not up on ${networksText(missing)}, so its VMs could be cut off. Repair its networks.`;
-	const next = await undoRecovery(
-		masakariHost,
-		stored,
-		withLongNovaTimeout(operator),
-		(text) => printStep(name, text),
-		'person',
-	);
-	if (next.kind === 'refuse')
-		throw new InputError(
-			`${name} is not returned to service: ${next.why} ${next.remedy ?? ''}`.trimEnd(),
-		);
-	if (next.kind === 'done') return next;
-	const blocking =
-		masakariHost.on_maintenance && (await readBlockingNotification(masakariHost, world, operator));
-	return blocking || next.why;
-}
-
 const options = {
 	'power-on': {
 		help: 'first switch on hosts that are off, and power-cycle those that are blocked in Ceph',
@@ -132,6 +39,7 @@ const options = {
 	yes: {
 		help: 'do not ask before a power cycle, or before a boot in a cloud without the section rabbitmq',
 	},
+	'move-back': moveBackOption,
 	reason: { value: '"TEXT"', help: 'your reason, which the journal gets if the command succeeds' },
 	'dry-run': dryRunOption,
 } as const satisfies Options;
@@ -299,28 +207,12 @@ async function returnAll(
 	}
 }
 
-async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
-	const names = requireHosts(operands);
-	// The journal gets the whole command line, so the reason only has to be valid.
-	parseOptionalReason(values.reason);
-	if (values.yes && !values['power-on']) throw new UsageError('only --power-on takes --yes');
-	const operator = await call.open(call, values);
-	if (values['power-on'] && operator.settings.fencing.mode === 'none')
-		throw new InputError('--power-on needs fencing, because it uses the BMCs in fencing.yaml.');
-	const deadline = operator.clock.uptime() + timeoutSeconds;
-	const world = await observeWithMasakari(operator);
-	const hosts = resolveHosts(names, knownHosts(world));
-	const { 'power-on': powersOn = false, yes = false } = values;
-	if (values['dry-run']) return previewReturn(hosts, world, operator, { powersOn, yes });
-	const all = hosts.map(
-		(host): Progress => ({
-			host,
-			phase: powersOn ? 'switch' : 'return',
-			deadline,
-			yes,
-			consent: values.yes ? 'given' : 'unasked',
-		}),
-	);
+async function returnAndSumUp(
+	all: readonly Progress[],
+	world: World,
+	operator: OperatorContext,
+	call: Call,
+): Promise<Result> {
 	const [only] = all.length === 1 ? all : [];
 	const summary = () =>
 		`${all.filter(({ phase }) => phase === 'done').length} of ${all.length} hosts are in service.`;
@@ -343,13 +235,46 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	};
 }
 
+async function run(call: Call, { values, operands }: Arguments<typeof options>): Promise<Result> {
+	const names = requireHosts(operands);
+	// The journal gets the whole command line, so the reason only has to be valid.
+	parseOptionalReason(values.reason);
+	if (values.yes && !values['power-on']) throw new UsageError('only --power-on takes --yes');
+	const operator = await call.open(call, values);
+	if (values['power-on'] && operator.settings.fencing.mode === 'none')
+		throw new InputError('--power-on needs fencing, because it uses the BMCs in fencing.yaml.');
+	const migrator = values['move-back'] && (await openMigrator(call, operator));
+	const deadline = operator.clock.uptime() + timeoutSeconds;
+	const world = await observeWithMasakari(operator);
+	const hosts = resolveHosts(names, knownHosts(world));
+	const { 'power-on': powersOn = false, yes = false } = values;
+	if (values['dry-run']) {
+		const preview = await previewReturn(hosts, world, operator, { powersOn, yes });
+		return migrator ? moveBack(hosts, migrator, { isDryRun: true, before: preview }) : preview;
+	}
+	const all = hosts.map(
+		(host): Progress => ({
+			host,
+			phase: powersOn ? 'switch' : 'return',
+			deadline,
+			yes,
+			consent: values.yes ? 'given' : 'unasked',
+		}),
+	);
+	const result = await returnAndSumUp(all, world, operator, call);
+	const returned = all.flatMap(({ host, phase }) => (phase === 'done' ? host : []));
+	if (!migrator || returned.length === 0 || call.signal.aborted) return result;
+	return moveBack(returned, migrator, { isDryRun: false, before: result });
+}
+
 /** Undoes what a recovery changed about its host in Nova and Masakari. */
 export const returnHost = defineCommand({
 	summary: 'return repaired hosts to service after their evacuation',
 	options,
 	operands: { usage: 'HOST...', offers: 'hosts' },
 	deadlineSeconds: (values) =>
-		slowDeadlineSeconds + (values['power-on'] ? timeoutSeconds + timers.boot : 0),
+		(values['move-back'] ? migrationDeadlineSeconds : slowDeadlineSeconds) +
+		(values['power-on'] ? timeoutSeconds + timers.boot : 0),
 	isAudited: true,
 	dryRunNotice: 'Dry run: nothing was changed.',
 	help: [

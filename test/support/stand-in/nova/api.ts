@@ -111,8 +111,10 @@ function listServices({ nova, query }: NovaRequest): ApiResponse {
 }
 
 function listMigrations({ nova, query }: NovaRequest): ApiResponse {
-	const found = nova.evacuations.filter(
-		({ from, to, server, status }) =>
+	const all = [...nova.evacuations, ...nova.liveMigrations].sort((a, b) => a.id - b.id);
+	const found = all.filter(
+		({ from, to, server, status, type = 'evacuation' }) =>
+			matchesFilter(query.get('migration_type'), type) &&
 			[from, to].some((host) => matchesFilter(query.get('host'), host ?? '')) &&
 			matchesFilter(query.get('instance_uuid'), server.id) &&
 			matchesFilter(query.get('source_compute'), from) &&
@@ -179,6 +181,8 @@ function updateServiceByHost({ nova, ids, body }: NovaRequest): ApiResponse {
 	if (!service) return refusal(404, `Host '${host}' is not mapped to any cell`);
 	if (ids[0] === 'force-down') return updateService(nova, service, body);
 	if (ids[0] === 'enable') return updateService(nova, service, { status: 'enabled' });
+	if (ids[0] === 'disable-log-reason')
+		return updateService(nova, service, { ...Object(body), status: 'disabled' });
 	return refusal(404, 'Unknown action');
 }
 
@@ -211,6 +215,10 @@ function actOnServer(server: Server, request: NovaRequest): ApiResponse {
 			return policyRefusal('servers:reboot', request) ?? setPower(server, 'reboot', request);
 		case 'evacuate':
 			return policyRefusal('os-evacuate', request) ?? evacuate(server, request);
+		case 'os-migrateLive':
+			return (
+				policyRefusal('os-migrate-server:migrate_live', request) ?? migrateLive(server, request)
+			);
 		case 'lock':
 		case 'unlock':
 			return (
@@ -260,6 +268,20 @@ function evacuate(server: Server, { nova, user, body, minorVersion }: NovaReques
 	// This follows Nova's source. The release that the contract runs on ends at 2.93.
 	if (minorVersion >= 95 && server.status === 'ACTIVE') server.status = 'SHUTOFF';
 	return accepted(200, action);
+}
+
+/** From 2.34 on, Nova responds before it looks for a host. The stand-in has no earlier form. */
+function migrateLive(server: Server, { nova, user, body, minorVersion }: NovaRequest): ApiResponse {
+	const host = valueAt(body, 'os-migrateLive', 'host');
+	if (
+		minorVersion < 34 ||
+		host === undefined ||
+		!valueAt(body, 'os-migrateLive', 'block_migration')
+	)
+		return refusal(400, 'Invalid input for field/attribute os-migrateLive.');
+	if (server.status !== 'ACTIVE' || server.task !== null)
+		return refusal(409, `Cannot 'os-migrateLive' instance ${server.id}`);
+	return accepted(202, nova.migrateLive(server, host === null ? null : String(host), user.name));
 }
 
 function listActions(server: Server, { minorVersion }: NovaRequest): ApiResponse {

@@ -64,10 +64,10 @@ export const serverFields = (server: Server) => ({
 	...(server.status === 'ERROR' && { fault: { message: noValidHost } }),
 });
 
-export const migrationFields = ({ id, server, from, to, status, createdAt }: Evacuation) => ({
+export const migrationFields = ({ id, server, from, to, status, createdAt, type }: Evacuation) => ({
 	id,
 	instance_uuid: server.id,
-	migration_type: 'evacuation',
+	migration_type: type ?? 'evacuation',
 	source_compute: from,
 	dest_compute: to,
 	created_at: timeText(createdAt),
@@ -87,6 +87,7 @@ export const actionFields = (server: Server, action: Action, minorVersion: numbe
 });
 
 const eventNames: Partial<Record<Action['name'], string>> = {
+	'live-migration': 'conductor_live_migrate_instance',
 	create: 'compute__do_build_and_run_instance',
 	start: 'compute_start_instance',
 	stop: 'compute_stop_instance',

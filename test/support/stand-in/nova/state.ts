@@ -27,7 +27,14 @@ export type PowerAction = keyof typeof taskOfAction;
 
 /** An entry of a VM's instance action log. */
 export interface Action {
-	readonly name: 'create' | PowerAction | 'evacuate' | 'lock' | 'unlock' | 'resetState';
+	readonly name:
+		| 'create'
+		| PowerAction
+		| 'evacuate'
+		| 'live-migration'
+		| 'lock'
+		| 'unlock'
+		| 'resetState';
 	readonly requestId: string;
 	/** Null if nova-compute has done it by itself. */
 	readonly user: string | null;
@@ -69,6 +76,8 @@ export interface Evacuation {
 	readonly to: string | null;
 	readonly createdAt: number;
 	status: 'done' | 'completed' | 'error';
+	/** Absent for an evacuation. A live migration has a record of the same form. */
+	readonly type?: 'live-migration';
 }
 
 export interface NovaOptions {
@@ -116,6 +125,7 @@ export class Nova {
 	/** Oldest first. */
 	servers: Server[] = [];
 	readonly evacuations: Evacuation[] = [];
+	readonly liveMigrations: Evacuation[] = [];
 	/** Server groups and aggregates, as the API lists them. They do not affect an evacuation. */
 	groups: readonly object[] = [];
 	aggregates: readonly object[] = [];
@@ -186,7 +196,7 @@ export class Nova {
 			service.disabledReason === null &&
 			!server.hostsWithCopy.includes(service.host);
 		const [from, to] = [hostOf(server), this.services.find(canTakeIt)?.host ?? null];
-		const id = this.evacuations.length + 1;
+		const id = this.evacuations.length + this.liveMigrations.length + 1;
 		this.evacuations.push({
 			id,
 			server,
@@ -204,6 +214,20 @@ export class Nova {
 			if (server.status !== 'SHUTOFF') server.status = 'ACTIVE';
 		}
 		return this.#record(server, { name: 'evacuate', user, result: to ? 'Success' : 'Error' });
+	}
+
+	/** Moves a VM's guest to the named host, or to any. Without a destination the VM stays as it is. */
+	migrateLive(server: Server, named: string | null, user: string): Action {
+		const from = hostOf(server);
+		const canTakeIt = (service: Service) =>
+			this.isUp(service) && service.disabledReason === null && service.host !== from;
+		const candidates = this.services.filter(({ host }) => host === (named ?? host));
+		const to = candidates.find(canTakeIt)?.host ?? null;
+		const id = this.evacuations.length + this.liveMigrations.length + 1;
+		const [type, status] = ['live-migration', to ? 'completed' : 'error'] as const;
+		this.liveMigrations.push({ id, server, from, to, createdAt: this.#now(), status, type });
+		if (to) server.hostsWithCopy = [...server.hostsWithCopy.slice(0, -1), to];
+		return this.#record(server, { name: type, user, result: to ? 'Success' : 'Error' });
 	}
 
 	/** Returns the evacuations whose old copy is still on this host. */

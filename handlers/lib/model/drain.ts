@@ -1,0 +1,28 @@
+/** What the alerts and the commands share about `hostmonitor drain`. Nothing here migrates a VM. */
+
+import { isManagementName } from './names.ts';
+import { losesDisks, singleStoragePath } from './storage-paths.ts';
+
+const reasonPrefix = 'hostmonitor drain: ';
+/** Nova refuses a longer `disabled_reason`. */
+const maxReasonLength = 255;
+
+/** Returns the reason with which `drain` disables a compute service. That reason is all that `drain` stores. */
+export const drainReasonOf = (user: string, why: string): string =>
+	[...`${reasonPrefix}${user}: ${why}`].slice(0, maxReasonLength).join('');
+
+export const isDrainReason = (reason: string | null): boolean =>
+	reason?.startsWith(reasonPrefix) === true;
+
+/**
+ * Returns those of a host's lost networks without which a live migration from it could hang. Nova copies the
+ * memory over the management network by default, and the guest must flush its disks before it switches.
+ */
+export const networksThatStopMigration = (
+	lost: readonly string[],
+	paths = singleStoragePath,
+): string[] =>
+	lost.filter(
+		(network) =>
+			isManagementName(network) || (paths.all.includes(network) && losesDisks(lost, paths)),
+	);

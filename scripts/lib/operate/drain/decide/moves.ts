@@ -1,0 +1,71 @@
+/** Decides by Nova's VMs and records which VMs are migrated, and what has become of a migration. */
+
+import type { Migration, Vm } from '#core/model/openstack.ts';
+
+/** Nova migrates only these live. */
+export const hasMovableStatus = ({ status }: Pick<Vm, 'status'>): boolean =>
+	status === 'ACTIVE' || status === 'PAUSED';
+
+export const isMovable = (vm: Vm): boolean => hasMovableStatus(vm) && !vm.task;
+
+export const isMigratingLive = ({ task }: Vm): boolean => task === 'migrating';
+
+/** Whether work on its host cannot harm the VM. A suspended one may not resume after an upgrade. */
+export const isStopped = ({ status, task }: Vm): boolean => status === 'SHUTOFF' && !task;
+
+/** Small VMs move fastest, so most customers are served soonest. */
+export const smallestFirst = (vms: readonly Vm[]): Vm[] =>
+	vms.toSorted((a, b) => (a.memoryMb ?? 0) - (b.memoryMb ?? 0));
+
+const hasFailed = ({ status }: Migration) => ['error', 'failed', 'cancelled'].includes(status);
+const hasSucceeded = ({ status }: Migration) =>
+	['completed', 'done', 'finished', 'confirmed', 'reverted'].includes(status);
+
+/** A record whose host has died stays open for ever, so it counts only while its VM has a task. */
+export const isOpenRecord = (record: Migration): boolean =>
+	!hasFailed(record) && !hasSucceeded(record);
+
+/**
+ * - `contradictory`: the VM and its record disagree. Nova stores them one after the other, so that is normal
+ *   for a moment. If it lasts, the migration is `unsafe`.
+ * - `unsafe`: the guest may run on either host.
+ */
+export type MigrationState = 'under-way' | 'moved' | 'failed' | 'contradictory' | 'unsafe';
+
+/** `record` is that of this migration, if Nova has written it yet. */
+export function migrationStateOf(
+	vm: Vm,
+	source: string,
+	record: Migration | undefined,
+): MigrationState {
+	if (vm.status === 'ERROR') return 'unsafe';
+	if (isMigratingLive(vm)) return record && isOpenRecord(record) ? 'under-way' : 'contradictory';
+	if (vm.host !== source) return vm.task ? 'under-way' : 'moved';
+	if (vm.power === 'no-guest') return 'unsafe';
+	return !record || hasFailed(record) ? 'failed' : 'contradictory';
+}
+
+/** A drain may be repeated on the next day, and a VM that Masakari has left may be evacuated as late. */
+const maxGapMs = 24 * 3_600_000;
+
+/**
+ * Returns the records by which the host was last emptied, the newest of each VM. A VM that left it long
+ * before was moved for another reason. `records` are the host's, newest first.
+ */
+export function lastDeparturesFrom(host: string, records: readonly Migration[]): Migration[] {
+	const departures = records.filter(
+		(one) =>
+			one.from === host &&
+			hasSucceeded(one) &&
+			(one.type === 'live-migration' || one.type === 'evacuation'),
+	);
+	const gapAt = departures.findIndex(
+		({ createdAt = 0 }, i) => (departures[i - 1]?.createdAt ?? createdAt) - createdAt > maxGapMs,
+	);
+	const last = gapAt < 0 ? departures : departures.slice(0, gapAt);
+	return [...new Map(last.toReversed().map((one) => [one.vm, one])).values()];
+}
+
+/** Whether anybody has moved the VM after this departure. `records` are the VM's. */
+export const wasMovedSince = (departure: Migration, vm: Vm, records: readonly Migration[]) =>
+	vm.host !== departure.to || records.some((one) => one.id > departure.id && hasSucceeded(one));

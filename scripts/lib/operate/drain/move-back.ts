@@ -1,0 +1,101 @@
+/** `--move-back`: migrates to a host the VMs that have left it when it was last drained or evacuated. */
+
+import { countText } from '#core/messages/text.ts';
+import type { Vm } from '#core/model/openstack.ts';
+import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
+import type { Result } from '../../cli/command.ts';
+import type { Option } from '../../cli/options.ts';
+import { plainText } from '../../cli/output.ts';
+import { lastDeparturesFrom, smallestFirst, wasMovedSince } from './decide/moves.ts';
+import { type ComputeHosts, destinationObstacleOf, sourceObstacleOf } from './decide/obstacles.ts';
+import {
+	endOfRun,
+	forEachHost,
+	type Migrator,
+	type Move,
+	migrate,
+	outcomeText,
+	vmText,
+} from './migrate.ts';
+import { answerOf, readComputeHosts } from './read-hosts.ts';
+
+export const moveBackOption = {
+	help: [
+		'then live-migrate back the VMs that left when the host was last drained or evacuated,',
+		'unless anybody has moved them since. This needs the credentials of an OpenStack',
+		'administrator',
+	],
+} as const satisfies Option;
+
+/**
+ * A host that was enabled while Nova had it down keeps the trait `COMPUTE_STATUS_DISABLED` until the next
+ * periodic run of its nova-compute, up to 60 s later. Until then the scheduler refuses it.
+ */
+const [traitSeconds, retryMs] = [75, 15_000];
+
+/** Returns the former VMs of the host with this name in Nova that are not back yet. */
+async function readFormerVms(name: string, { nova }: Migrator) {
+	const departures = lastDeparturesFrom(name, answerOf(await nova.readMigrations({ host: name })));
+	const [due, movedSince]: [Vm[], Vm[]] = [[], []];
+	await mapWithLimit(departures, maxParallelRequests, async (departure) => {
+		const vm = answerOf(await nova.readVm(departure.vm));
+		if (!vm || vm.host === name) return;
+		const records = answerOf(await nova.readMigrations({ instance_uuid: vm.id }));
+		(wasMovedSince(departure, vm, records) ? movedSince : due).push(vm);
+	});
+	return { due: smallestFirst(due), movedSince };
+}
+
+/** Moves one VM of a host at a time. A VM that cannot be moved holds no other. `before` is the command's result so far. */
+export async function moveBack(
+	hosts: readonly string[],
+	migrator: Migrator,
+	{ isDryRun, before }: { readonly isDryRun: boolean; readonly before: Result },
+): Promise<Result> {
+	const { operator, nova, call } = migrator;
+	const { clock } = operator;
+	const lines: string[] = [];
+	const print = isDryRun ? (line: string) => void lines.push(line) : migrator.print;
+	print(plainText(before.output));
+	const all = await readComputeHosts(operator, nova);
+	const hostsByName = new Map([...all.byHost].map(([host, { service }]) => [service.host, host]));
+	const traitEnd = clock.uptime() + traitSeconds;
+	const count = { due: 0, back: 0, unfitHosts: 0 };
+
+	await forEachHost(hosts, migrator, async (host) => {
+		const to = all.byHost.get(host)?.service.host;
+		// A dry run has not returned the host to service.
+		const unfit = isDryRun && to ? null : destinationObstacleOf(host, all);
+		if (unfit || !to) {
+			count.unfitHosts++;
+			return print(`No VM is moved back: ${unfit}`);
+		}
+		const { due, movedSince } = await readFormerVms(to, migrator);
+		count.due += due.length;
+		for (const vm of movedSince) print(`${host}: ${vmText(vm)} stays: it has been moved since`);
+		print(`${host}: ${countText(due.length, 'VM')} to move back.`);
+		for (const vm of due) print(`  ${vmText(vm)}`);
+		let mayHaveTrait = true;
+		for (const [i, vm] of isDryRun ? [] : due.entries()) {
+			const name = vm.host ?? '';
+			const source = { name, host: hostsByName.get(name) ?? name };
+			const obstacleIn = (now: ComputeHosts) =>
+				destinationObstacleOf(host, now) ?? sourceObstacleOf(source.host, now);
+			const move: Move = { vm, source, to, obstacleIn };
+			let outcome = await migrate(move, migrator);
+			while (outcome?.kind === 'refused' && mayHaveTrait && clock.uptime() < traitEnd) {
+				await clock.sleep(retryMs, call.signal);
+				outcome = await migrate(move, migrator);
+			}
+			if (!outcome) return;
+			if (outcome.kind === 'moved' && outcome.to === to) {
+				count.back++;
+				mayHaveTrait = false;
+			}
+			print(`${host}: [${i + 1}/${due.length}] ${outcomeText(vm, outcome)}`);
+		}
+	});
+	if (!isDryRun) lines.push(`Moved back: ${count.back} of ${countText(count.due, 'VM')}.`);
+	const isComplete = isDryRun || (count.back === count.due && count.unfitHosts === 0);
+	return { ...before, ...endOfRun(migrator, lines, isComplete) };
+}

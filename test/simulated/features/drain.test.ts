@@ -1,0 +1,311 @@
+/** `drain`, `maintenance --clear` and `--move-back` on the simulator, whose migrations take Nova's steps. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Call } from '#cli/cli/command.ts';
+import type { Diagnostics } from '#cli/cli/diagnostics.ts';
+import { drain } from '#cli/operate/drain/command.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
+import { migrateLive } from '#cli/simulator/live-migration.ts';
+import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
+import { cloudOf, host as hostWithRoom, vm as vmOfSize } from '#test/support/memory/capacity.ts';
+import { startCloud } from './operated-cloud.ts';
+
+async function open(variant: Parameters<typeof startCloud>[0] = {}) {
+	const story = await startCloud({ vmCount: 3, ...variant });
+	const { cloud, run, wait, own } = story;
+	const { nova, time } = cloud;
+	await wait(30);
+	/** Calls `act` once, when the first migration of this VM enters the step. */
+	const inStep = (vm: VirtualVm, step: string, act: () => void) => {
+		const poll = () =>
+			nova.migrations.some((one) => one.vm === vm && one.steps.includes(step))
+				? act()
+				: time.after(0.2, poll);
+		poll();
+	};
+	const [first = assert.fail(), second = assert.fail()] = own;
+	return {
+		...story,
+		...{ nova, time, first, second, inStep },
+		drain: (args = 'n01', changes?: Partial<Call>) => run(drain, `${args} --reason patch`, changes),
+		clear: (args = 'n01') => run(maintenance, `--clear ${args}`),
+		cut: (host: string, network = 'tenant', seconds = Infinity) =>
+			cloud.networks.cut(host, time.seconds, time.seconds + seconds, [network]),
+		isEnabled: (host = 'n01') => nova.serviceOf(host).flags.isEnabled,
+		isInMaintenance: (host = 'n01') => !!cloud.kv.read(`maintenance/${host}`),
+		places: () => own.map(({ copies }) => [...copies.keys()].join()),
+	};
+}
+type Story = Awaited<ReturnType<typeof open>>;
+
+test('three hosts are patched: no VM moves twice, and no alert comes', async () => {
+	const { drain, clear, nova, cloud, wait, events, isEnabled, isInMaintenance } = await open({
+		hostCount: 5,
+	});
+	const hosts = ['n01', 'n02', 'n03'];
+	const { ok, text } = await drain(hosts.join(' '));
+	assert.ok(ok, text);
+	assert.equal(nova.serviceOf('n02').flags.disabledReason, 'hostmonitor drain: ann: patch');
+	assert.ok(hosts.every((host) => nova.vmsOn(host).length === 0 && isInMaintenance(host)));
+	for (const host of hosts) cloud.machine(host).shutDown('booting');
+	await wait(400);
+	assert.ok((await clear(hosts.join(' '))).ok);
+	await wait(900);
+	assert.ok(hosts.every((host) => isEnabled(host) && !isInMaintenance(host)));
+	assert.deepEqual([nova.migrations.length, events], [5, []]);
+});
+
+test('the smallest VM moves first, and a dry run changes nothing', async () => {
+	const { drain, nova, second, isEnabled } = await open();
+	second.memoryMb = 512;
+	assert.match((await drain('n01 --dry-run')).text, /3 VMs to migrate/);
+	assert.deepEqual([isEnabled(), nova.migrations], [true, []]);
+	await drain();
+	assert.equal(nova.migrations[0]?.vm, second);
+});
+
+const refusals: readonly (readonly [string, (story: Story) => unknown, RegExp])[] = [
+	[
+		'another host lacks its tenant network',
+		({ cut }) => cut('n02'),
+		/could send VMs to n02 \(no usable link to the tenant network\)/,
+	],
+	[
+		'another host is in maintenance',
+		({ run }) => run(maintenance, 'n03 --reason work'),
+		/could send VMs to n03 \(in maintenance\)/,
+	],
+	[
+		'all hosts lack the tenant network',
+		({ cloud, cut }) => cloud.hosts.map((host) => cut(host)),
+		/No other host is fit/,
+	],
+	[
+		'a network is unknown',
+		({ cut }) => cut('c1', 'tenant'),
+		/n01 on the tenant network is unknown/,
+	],
+	[
+		'the source has failed',
+		({ cloud }) => cloud.machine('n01').enter('hung'),
+		/n01 has (failed|an open incident)\. .*hostmonitor explain n01/,
+	],
+	[
+		'the source is down in Nova',
+		({ nova }) => Object.assign(nova.serviceOf('n01'), { isStarted: false }),
+		/n01 is down in Nova\. .*hostmonitor explain n01/,
+	],
+	[
+		'the source has lost its storage',
+		({ cut }) => cut('n01', 'storage'),
+		/hostmonitor explain n01/,
+	],
+];
+for (const [what, cause, expected] of refusals)
+	test(`drain refuses if ${what}`, async () => {
+		const story = await open();
+		await cause(story);
+		await story.wait(75);
+		const { ok, text } = await story.drain();
+		assert.match(text, expected);
+		assert.deepEqual([ok, story.nova.migrations, story.isInMaintenance()], [false, [], false]);
+		assert.doesNotMatch(story.nova.serviceOf('n01').flags.disabledReason ?? '', /drain/);
+	});
+
+test('drain refuses a source that has just lost its management network', async () => {
+	const { cut, wait, drain } = await open();
+	cut('n01', 'management');
+	await wait(30);
+	assert.match((await drain()).text, /management network, so a migration could hang/);
+});
+
+test('hosts behind a dead tenant switch are drained together, and never onto each other', async () => {
+	const { cut, wait, drain, nova } = await open({ vmCount: 6 });
+	for (const host of ['n01', 'n02']) cut(host);
+	await wait(40);
+	assert.ok((await drain('n01 n02')).ok);
+	assert.ok(nova.migrations.every(({ to }) => to === 'n03' || to === 'n04'));
+});
+
+test('a host that loses its tenant network during a drain gets no further VM', async () => {
+	const { cut, drain, nova, first, inStep, isInMaintenance } = await open();
+	first.copySeconds = 40;
+	inStep(first, 'copy-memory', () => cut('n04'));
+	const { ok, text } = await drain();
+	assert.match(text, /Stopped: Nova could send VMs to n04/);
+	assert.deepEqual([ok, nova.migrations.length, isInMaintenance()], [false, 1, false]);
+});
+
+test('if the forecast strands VMs, drain needs --yes, and then moves what fits', async () => {
+	const { run, nova, first, inStep, places, isEnabled, isInMaintenance, cloud } = await open();
+	const forecast = cloudOf(
+		[hostWithRoom('n01', 0), hostWithRoom('n02', 4)],
+		['a', 'b', 'c'].map((name) => vmOfSize(name, 4, { host: 'n01' })),
+	);
+	const diagnostics = { readCapacity: async () => ({ ok: true, cloud: forecast }) };
+	const withForecast = {
+		...drain,
+		run: (call: Call) =>
+			drain.run({
+				...call,
+				open: async (...from) => ({
+					...(await call.open(...from)),
+					diagnostics: diagnostics as unknown as Diagnostics,
+				}),
+			}),
+	};
+	assert.match((await run(withForecast, 'n01 --reason x')).text, /for 2 VMs[\s\S]*add --yes/);
+	assert.ok(isEnabled());
+	inStep(first, 'switched', () => Object.assign(nova, { fullHosts: new Set(cloud.hosts) }));
+	const { ok, text } = await run(withForecast, 'n01 --reason x --yes');
+	assert.match(text, /stays: No valid host was found/);
+	assert.deepEqual([ok, places().slice(1), isInMaintenance()], [false, ['n01', 'n01'], false]);
+});
+
+test('drain waits for a slow migration that is under way, queues none, and aborts none', async () => {
+	const { drain, nova, second, places } = await open();
+	migrateLive(nova, second, 'n02', 600);
+	nova.onAction = () => assert.equal(second.task, null);
+	const { ok, text } = await drain();
+	assert.match(text, /migrating for 9 min\. To abort that, run: openstack .* migration abort/);
+	assert.deepEqual([ok, nova.migrations.length, places()[1]], [true, 3, 'n02']);
+});
+
+const uncleanEnds: Readonly<Record<string, (story: Story) => void>> = {
+	'ends in ERROR': ({ nova, first }) => nova.update(first, { state: 'error', task: null }),
+	'stays MIGRATING after its record has ended': ({ nova }) =>
+		Object.assign(nova.serviceOf(nova.migrations[0]?.to ?? ''), { isStarted: false }),
+};
+for (const [what, cause] of Object.entries(uncleanEnds))
+	test(`drain stops, and advises no reset, if a VM ${what}`, async () => {
+		const story = await open();
+		story.inStep(story.first, 'switched', () => cause(story));
+		const { ok, text } = await story.drain();
+		assert.match(text, /Stopped: .*Its guest may run on n01 or on n0\d/);
+		assert.doesNotMatch(text, /reset|--state/);
+		assert.deepEqual([ok, story.nova.migrations.length], [false, 1]);
+	});
+
+test('drain stops after three migrations in a row have failed with a destination', async () => {
+	const { drain, nova, own } = await open({ vmCount: 5 });
+	for (const vm of own) vm.copies.set('n01', { isBroken: true });
+	assert.match((await drain()).text, /Stopped: 3 migrations in a row/);
+	assert.equal(nova.migrations.length, 3);
+});
+
+for (const [state, isDrained] of [
+	['stopped', true],
+	['suspended', false],
+	['rescued', false],
+	['resized', false],
+] as const)
+	test(`a ${state} VM is named and left, and its host ${isDrained ? 'gets' : 'does not get'} its maintenance`, async () => {
+		const { drain, nova, first, isInMaintenance } = await open();
+		nova.update(first, { state });
+		const { ok, text } = await drain();
+		assert.ok(text.includes(`n01: vm1 (vm1) stays: it is ${first.status}`), text);
+		assert.deepEqual([ok, isInMaintenance(), nova.migrations.length], [isDrained, isDrained, 2]);
+	});
+
+test('a host to which a VM is being migrated gets no maintenance', async () => {
+	const { drain, nova, isInMaintenance } = await open();
+	migrateLive(nova, nova.vmsOn('n02')[0] ?? assert.fail(), 'n01', 600);
+	assert.match((await drain()).text, /is arriving/);
+	assert.equal(isInMaintenance(), false);
+});
+
+test('an interrupted drain can be repeated', async () => {
+	const { drain, nova, second, inStep, isInMaintenance } = await open();
+	const interrupt = new AbortController();
+	inStep(second, 'copy-memory', () => interrupt.abort(new Error('interrupted')));
+	assert.match((await drain('n01', { signal: interrupt.signal })).text, /run the command again/);
+	assert.deepEqual([nova.migrations.length, isInMaintenance()], [2, false]);
+	assert.ok((await drain()).ok);
+	assert.equal(nova.migrations.length, 3);
+});
+
+for (const step of ['pre-live', 'copy-memory', 'switched'])
+	test(`if the source loses its power in the step ${step}, drain stops, and no VM gets two guests`, async () => {
+		const { drain, cloud, second, inStep, wait, copies, pages, isInMaintenance } = await open();
+		inStep(second, step, () => cloud.machine('n01').enter('off'));
+		assert.match((await drain()).text, /Stopped: .*hostmonitor explain n01/);
+		for (let i = 0; i < 90; i++) {
+			await wait(10);
+			assert.ok(Math.max(...copies()) <= 1);
+		}
+		assert.equal(isInMaintenance(), false);
+		if (step === 'pre-live') assert.deepEqual(copies(), [1, 1, 1]);
+		else assert.ok(pages().some(({ code }) => code === 'held-by-migration'));
+	});
+
+test('`return` ends a drain that a failure has interrupted, and moves all former VMs back', async () => {
+	const { drain, cloud, second, inStep, wait, run, places, clear, isEnabled } = await open();
+	inStep(second, 'pre-live', () => cloud.machine('n01').enter('off'));
+	await drain();
+	await wait(600);
+	cloud.machine('n01').enter('booting');
+	await wait(400);
+	await clear();
+	assert.equal(isEnabled(), false);
+	const { ok, text } = await run(returnHost, 'n01 --move-back');
+	assert.ok(ok, text);
+	assert.deepEqual(places(), ['n01', 'n01', 'n01']);
+});
+
+test('`return` leaves a drained host that has not failed to `maintenance --clear`', async () => {
+	const { drain, run, isEnabled } = await open();
+	await drain();
+	assert.match((await run(returnHost, 'n01')).text, /run: hostmonitor maintenance --clear n01/);
+	assert.equal(isEnabled(), false);
+});
+
+test('a host that somebody else had disabled keeps that reason, and stays disabled', async () => {
+	const { drain, clear, nova } = await open();
+	nova.editService('n01', { isEnabled: false, disabledReason: 'bad DIMM' });
+	assert.ok((await drain()).ok && (await clear()).ok);
+	assert.equal(nova.serviceOf('n01').flags.disabledReason, 'bad DIMM');
+});
+
+test("`maintenance --clear` enables no host that lacks a network, or has a colleague's maintenance", async () => {
+	const { drain, clear, cut, wait, run, isEnabled } = await open();
+	cut('n01', 'tenant', 200);
+	await wait(40);
+	await drain();
+	assert.match((await clear()).text, /stays disabled in Nova: it has no usable link/);
+	await wait(300);
+	await drain();
+	await run(maintenance, 'n01 --reason DIMM', { env: { SUDO_USER: 'bob' } });
+	assert.match((await clear()).text, /stays disabled in Nova: it is still in maintenance/);
+	await clear('n01 --yes --dry-run');
+	assert.equal(isEnabled(), false);
+	assert.ok((await clear('n01 --yes')).ok && isEnabled());
+});
+
+test('--move-back leaves a VM that anybody has moved since, and one that left long before', async () => {
+	const { drain, clear, nova, first, second, wait, places } = await open();
+	migrateLive(nova, first, 'n02', 5);
+	await wait(30);
+	Object.assign(nova.migrations[0] ?? {}, { createdAt: -7 * 86_400 });
+	await drain();
+	const drainedTo = second.host;
+	for (const to of [drainedTo === 'n03' ? 'n04' : 'n03', drainedTo]) {
+		migrateLive(nova, second, to, 5);
+		await wait(30);
+	}
+	assert.match((await clear('n01 --move-back --dry-run')).text, /1 VM to move back/);
+	assert.equal(nova.vmsOn('n01').length, 0);
+	const { ok, text } = await clear('n01 --move-back');
+	assert.match(text, /has been moved since/);
+	assert.deepEqual([ok, places()], [true, ['n02', drainedTo, 'n01']]);
+});
+
+test('--move-back outlasts the minute in which the scheduler still refuses a host that was enabled', async () => {
+	const { drain, clear, nova, time, places } = await open();
+	await drain();
+	nova.fullHosts = new Set(['n01']);
+	time.after(60, () => Object.assign(nova, { fullHosts: new Set() }));
+	assert.ok((await clear('n01 --move-back')).ok);
+	assert.deepEqual(places(), ['n01', 'n01', 'n01']);
+});
