@@ -29,6 +29,7 @@ import { reworded, sentences } from '../../messages/parts.ts';
 import { recoveredWording, wasPoweredOff } from '../../messages/recovery-summary.ts';
 import { otherDamageText, vmOutcomeText } from '../../messages/vms.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
+import { withShownDate } from '../../report/answers/outage.ts';
 import { finding } from '../../report/findings/findings.ts';
 import { minLossSeconds } from '../../report/findings/hosts/lost-networks.ts';
 import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
@@ -61,7 +62,7 @@ function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): Even
 	if ((!vms || (list?.at ?? 0) <= opened_at) && mayHaveDownVms(host, stored)) return [];
 	if (mustAwaitMasakarisStop(host, stage, world)) return [];
 	const found = finding('host-reported', levels.warning, { name, uuid, status: 'finished', vms });
-	const recovery = withLaterPowerOffs(host, incident, stored);
+	const recovery = withLaterPowerOffs(host, withShownDate(host, incident, stored), stored);
 	const isUnrecorded = !!list && list.at <= opened_at && movedVmsOf(list).length > 0 && !list.moves;
 	const wording = recoveredWording(recovery, {
 		isUnrecorded,
@@ -83,7 +84,7 @@ function recoveredTriggers(host: string, incident: Incident, cycle: Cycle): Even
 	);
 	const outcome = {
 		wasPoweredOff: wasPoweredOff(recovery),
-		failedAtMs: failureTimeMs(incident),
+		failedAtMs: failureTimeMs(recovery),
 		actor: attempt.controller,
 		// A common event would not name the harmed VMs.
 		...(!harm && { failedWith: () => hostsRecoveredAt(failureTimeMs(incident), stored) }),

@@ -1,7 +1,7 @@
 /** When did a host fail, and is it back? */
 
 import { failedAtMs, liveViews, withheldRecoveryOf } from '#core/decide/host/state.ts';
-import { failureTimeMs, type HeldOutage } from '#core/model/incident.ts';
+import { failureTimeMs, type HeldOutage, type Incident } from '#core/model/incident.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import type { HostFacts, Stored } from '#core/model/world.ts';
 
@@ -28,6 +28,13 @@ export function currentOutageOf(
 	});
 	const [withheld] = recoveries.sort((a, b) => a.after_seconds - b.after_seconds);
 	return { failed_at, ...(withheld && { withheld }) };
+}
+
+/** Returns an open or a closed incident with that date, if the host's list is still that of its outage. */
+export function withShownDate<T extends Incident>(host: string, incident: T, stored: Stored): T {
+	const { at = Infinity, back_at = Infinity } = vmListOf(host, stored) ?? {};
+	const isOfOutage = at <= incident.opened_at && back_at >= incident.opened_at;
+	return isOfOutage ? { ...incident, failed_at: at } : incident;
 }
 
 /**
