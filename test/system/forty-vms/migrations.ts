@@ -88,6 +88,7 @@ async function assertStuck(lab: Lab, step: RegExp): Promise<LabEvent> {
 	assertNames(page.text, ['db', 's1']);
 	assert.deepEqual(await readGuests(lab), ['']);
 	assert.match((await lab.run('vms')).text, /\bdb\b.*interrupted/);
+	assert.match((await lab.run('restart-vms')).text, /leave db: .*openstack server set --state/);
 	return page;
 }
 

@@ -260,7 +260,7 @@ function deleteQueues({ world: { nova }, text }: Task) {
 }
 
 const namedVms = ({ nova }: World, text: string) =>
-	nova.vms.filter(({ id }) => text.includes(`(${id})`));
+	nova.vms.filter(({ id }) => new RegExp(`\\b${id}\\b`).test(text));
 
 async function waitWhileNovaMoves({ world, text }: Task) {
 	await world.sleep(180);
