@@ -63,9 +63,20 @@ export type Step = keyof typeof includedSteps | keyof FindingFacts | keyof Cause
 
 const included: Readonly<Record<string, readonly Step[] | undefined>> = includedSteps;
 
+/** Returns a step that must be taken for each of these VMs. A further VM, or another repair for one, is news. */
+export const stepForVms = (
+	step: string,
+	vms: readonly { readonly id: string; readonly step: string }[],
+): string => [step, ...vms.map((vm) => `${vm.id}:${vm.step}`).sort()].join(' ');
+
+function includesAllVms(told: string, needed: string): boolean {
+	const [[toldStep, ...toldVms], [neededStep, ...neededVms]] = [told.split(' '), needed.split(' ')];
+	return toldStep === neededStep && new Set(toldVms).isSupersetOf(new Set(neededVms));
+}
+
 /** Whether an operator who was given the step `told` needs no alert for the step `needed`. */
 export const includesStep = (told: string, needed: string): boolean =>
-	told === needed ||
+	includesAllVms(told, needed) ||
 	!!included[told]?.some((step) => step === needed) ||
 	// Each better step leads to `restart-vms`, too.
 	(needed === 'bring-vms-back' && told !== 'await-evacuate-vms' && isForDownVms(told));

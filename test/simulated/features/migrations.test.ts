@@ -249,3 +249,40 @@ for (const [place, to] of [
 		nova.isAway = false;
 		await untilPage(lab, 'migration-interrupted');
 	});
+
+test('each of two stuck VMs pages when its repair changes, and the repair of one pages for no other', async () => {
+	const lab = await open('s1');
+	const { nova } = lab.cloud;
+	const web = Object.assign(nova.addVm('s1'), { name: 'web', hasDiskFile: true });
+	const [ofDb, ofWeb] = [
+		await lab.holdStep('db', 'copy-disk'),
+		await lab.holdStep('web', 'copy-disk'),
+	];
+	for (const name of ['db', 'web']) await lab.migrate(name, 'cold', 'n1');
+	await wait(lab, 10);
+	await lab.crash();
+	await lab.setRoom(['s2']);
+	const pagesAfter = async (change: () => unknown) => {
+		change();
+		await wait(lab, 600);
+		return pagesOf(lab).length;
+	};
+	const counts = [
+		await pagesAfter(() => {}),
+		await pagesAfter(ofDb.release),
+		await pagesAfter(ofWeb.release),
+		await pagesAfter(() => nova.deleteVm(web)),
+	];
+	assert.deepEqual(counts, [1, 2, 3, 3]);
+});
+
+test('a held host pages again if a further VM of it begins to migrate', async () => {
+	const lab = await open('host');
+	const { nova, networks, time } = lab.cloud;
+	const web = Object.assign(nova.addVm('n1'), { name: 'web' });
+	nova.update(dbOf(lab), { task: 'migrating' });
+	networks.cut('n1', time.seconds, Infinity, ['storage']);
+	await untilPage(lab, 'held-by-migration');
+	nova.update(web, { task: 'migrating' });
+	await lab.until('a second page', () => pagesOf(lab)[1]?.text.includes('VM web'));
+});

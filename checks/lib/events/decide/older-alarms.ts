@@ -48,7 +48,11 @@ export function withStepOfOlderAlarm(
 	if (waits.values().some(isOutdated)) return { ...alarm, is_lapsed: true };
 	const isSameTrouble = (trigger: EventTrigger) =>
 		trigger.code === code ||
-		(kind === 'host-waits' && isAboutFailure(trigger) && trigger.step !== 'decide-on-disks');
+		(kind === 'host-waits' &&
+			isAboutFailure(trigger) &&
+			trigger.step !== 'decide-on-disks' &&
+			// That release had no such hold.
+			trigger.code !== 'held-by-migration');
 	const steps = triggers
 		.filter((trigger) => isSameTrouble(trigger) && hasSameHost(hostsOfTrigger(trigger)))
 		// Any alarm about a failure gives `check-host`, and a controller that has just started may know no more.

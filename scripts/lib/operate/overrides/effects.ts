@@ -64,10 +64,10 @@ export function outageLines(
 ) {
 	const rows = [
 		['isPoweredOff', 'Already powered off'],
-		['isBlocked', 'Already blocked in Ceph'],
+		['isBlocked', "Already on Ceph's blocklist"],
 		[
 			'isWaitingWithVms',
-			`These hosts are down, and their VMs stay down during the ${override}, because Masakari has not been notified yet`,
+			`These hosts are down, and are not evacuated during the ${override}, because Masakari has not been notified yet`,
 		],
 		['isWaitingEmpty', 'Down, with no VM left to recover'],
 		['seemsToRun', 'Down in Consul, but probably still running'],
@@ -86,7 +86,7 @@ export function outageLines(
 /** Names the hosts and VMs that are still down when a pause or a maintenance ends. */
 export function remainingOutageLines(stored: Stored, hosts?: readonly string[]): string[] {
 	const rows = [
-		['isWaitingWithVms', 'Still down, and so are their VMs'],
+		['isWaitingWithVms', 'Still down, and not evacuated'],
 		['isWaitingEmpty', 'Still down, with no VM to recover'],
 		['hasLeftVms', 'VMs of these hosts are down, and `hostmonitor vms` says what brings them back'],
 	] as const;

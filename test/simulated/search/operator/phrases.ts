@@ -215,8 +215,9 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/replace the VM's directory/, restoreDisks],
 	[/its queue is deleted/, deleteQueues],
 	[
-		/finds no guest on/,
-		({ world, text }) => namedVms(world, text).every(({ copies }) => copies.size === 0) || 'stop',
+		/`virsh domstate (\w+)` finds no guest on/,
+		({ world, text }, id = '') =>
+			namedVms(world, id === 'ID' ? text : id).every(({ copies }) => copies.size === 0) || 'stop',
 	],
 	[
 		/run: (openstack server set --state \w+ \w+ && openstack (?:server reboot --hard|\S+ 2\.14 server evacuate) \w+)/,
