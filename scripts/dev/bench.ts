@@ -6,7 +6,7 @@
  * same run. It takes 15 minutes on an idle machine, and exits with 1 if a limit is exceeded.
  *
  * An argument selects one benchmark: `status` for `hostmonitor status`, `reaches` for the hosts'
- * reach checks, `room` for the capacity forecast.
+ * reach checks, `room` for the capacity forecast, `drain` for `hostmonitor drain`.
  *
  * `npm run bench -- year [ROW…]` runs only on request. It simulates a year of faults, and compares
  * hostmonitor's decisions with a model of masakari-monitors. `SEED=1,2,3` gives the mean of three years.
@@ -31,6 +31,7 @@ import { root } from '#cli/repository.ts';
 import { runBundled } from '#test/support/simulator/bundle.ts';
 import { measureCapacityCheck } from './bench/capacity.ts';
 import { measureController } from './bench/controller.ts';
+import { measureDrain } from './bench/drain.ts';
 import { measureReachChecks } from './bench/reach-checks.ts';
 import { startSizedCloud } from './bench/size.ts';
 import { fetchNode } from './build/cached.ts';
@@ -172,6 +173,16 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 	].every(Boolean);
 }
 
+/** Returns whether a drain takes at most 1.2 times as long as its migrations. */
+async function benchmarkDrain(): Promise<boolean> {
+	const { aloneSeconds, drainSeconds } = await measureDrain();
+	const rows = [
+		["Nova's migrations alone", aloneSeconds],
+		['hostmonitor drain', drainSeconds],
+	] as const;
+	return printAndCheckLimit('Emptying a host of 40 VMs, simulated', 's', rows, 1.2 * aloneSeconds);
+}
+
 /** Installs what a benchmark on real programs needs, and runs it in its wrapper. */
 async function benchmarkInLab(name: string, setup: string, wrapper: string): Promise<number> {
 	const run = execa({ cwd: root, stdio: 'inherit' });
@@ -205,6 +216,7 @@ async function main(): Promise<number> {
 	}
 	if (process.argv[2] === 'year')
 		return await runBundled('scripts/dev/bench/year/main.ts', process.argv.slice(3));
+	if (process.argv[2] === 'drain') return (await benchmarkDrain()) ? 0 : 1;
 	const printer = openPrinter({ isJson: false });
 	if (process.argv[2] === 'reaches') return (await benchmarkReachChecks(printer)) ? 0 : 1;
 	const node = join(await fetchNode(), 'bin/node');
@@ -235,9 +247,15 @@ async function main(): Promise<number> {
 	const isScalingOk = await benchmarkScaling(node, printer);
 	const areReachChecksOk = await benchmarkReachChecks(printer);
 	const isCapacityOk = await benchmarkCapacity(node, printer);
-	return areReachChecksOk && isCapacityOk && isStatusOk && isLatencyOk && isIdleCpuOk && isScalingOk
-		? 0
-		: 1;
+	const results = [
+		areReachChecksOk,
+		isCapacityOk,
+		isStatusOk,
+		isLatencyOk,
+		isIdleCpuOk,
+		isScalingOk,
+	];
+	return (await benchmarkDrain()) && results.every(Boolean) ? 0 : 1;
 }
 
 runMainAndExit('bench', main);
