@@ -1,6 +1,7 @@
 /** The messages about a running host that has lost a network, and about VMs that were evacuated to such a host. */
 
 import { fixes, lostNetworksText, vmNamesText } from '#core/messages/text.ts';
+import { networksThatStopMigration } from '#core/model/drain.ts';
 import type { Situation, UnservedVm } from '../model/finding.ts';
 import type { HostFindingFacts } from '../model/finding-facts.ts';
 import { leftAloneText, repairStep, sentences, sparesVms, type Wording } from './parts.ts';
@@ -34,7 +35,14 @@ export function leftAloneWording(
 			: 'check its link and its Consul agent there.';
 	const disable = `Disable it in Nova, and enable it once repaired. To disable it, run: ${fixes.disableInNova({ names: [name] })}`;
 	const isSpared = sparesVms(networks, situation);
-	const mayGetVms = !isSpared && !situation.isDisabled;
+	const mayGetVms = !isSpared && !situation.isDisabled && !situation.isInMaintenance;
+	const canBeDrained =
+		situation.vms !== 0 &&
+		Object.values(ill).every((health) => health !== 'unknown') &&
+		networksThatStopMigration(networks, situation.storagePaths).length === 0;
+	const drain = `To move its VMs away without a restart, run: ${fixes.drain({ name })}`;
+	const needsDrain = canBeDrained && !isSpared && !situation.isInMaintenance;
+	const ownStep = needsDrain ? 'drain-host' : 'repair-link';
 	const { down = 0, unconfirmed = 0 } = situation.downVms ?? {};
 	return {
 		summary: `${name} ${leftAloneText(networks, 'its', situation)}`,
@@ -47,8 +55,9 @@ export function leftAloneWording(
 			networkWithoutVms && !ill['storage'] && down + unconfirmed === 0 && situation.vms !== 0
 				? 'Not evacuating: the VMs still reach their disks, so they stay where they are.'
 				: 'Not evacuating: by your matrix file, the loss of these networks is no reason for that.',
-		next: mayGetVms ? `${check} ${disable}` : check,
-		details: situation.vms === 0 ? '' : `If the repair takes time, move the VMs away from ${name}.`,
-		step: unservedVms.length > 0 ? 'repair-link-of-destination' : 'repair-link',
+		next: needsDrain ? `${check} ${drain}` : mayGetVms ? `${check} ${disable}` : check,
+		details:
+			canBeDrained && isSpared ? `If the repair takes time, run: ${fixes.drain({ name })}` : '',
+		step: unservedVms.length > 0 ? 'repair-link-of-destination' : ownStep,
 	};
 }

@@ -70,6 +70,13 @@ export const downtimeRecordShape = shape.kvValue({
 	is_reported: shape.optional(shape.boolean),
 	/** Nova has not listed the VMs of this outage, so `vms` may lack some. */
 	is_incomplete: shape.optional(shape.boolean),
+	/**
+	 * Present if the host ran all the time, but without these networks. `listed_at` is when Nova last listed
+	 * its VMs. A VM's `down_at` is then when it came to the host, and its `end` when it left or stopped.
+	 */
+	cut_off: shape.optional(
+		shape.object({ networks: shape.listOf(shape.name), listed_at: shape.optional(shape.epochMs) }),
+	),
 	vms: shape.listOf(recordedVmShape),
 });
 

@@ -20,7 +20,9 @@ const includedSteps = {
 
 	// The host runs.
 	'repair-link': [],
-	'repair-link-of-destination': ['repair-link'],
+	/** Its VMs are cut off, and can be migrated away. */
+	'drain-host': ['repair-link'],
+	'repair-link-of-destination': ['repair-link', 'drain-host'],
 	'spare-new-vms': [],
 
 	// VMs are down.
@@ -83,6 +85,7 @@ export const includesStep = (told: string, needed: string): boolean =>
 
 const stepsOfRunningHosts: readonly Step[] = [
 	'repair-link',
+	'drain-host',
 	'repair-link-of-destination',
 	'spare-new-vms',
 ];

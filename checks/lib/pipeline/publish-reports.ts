@@ -31,6 +31,7 @@ import { statusFolder, writerKey } from '#core/schema/kv/report-keys.ts';
 import { versionedParser } from '#core/schema/parse.ts';
 import { isFitterThan } from '#core/vms/decide/follower.ts';
 import type { Finding } from '../model/finding.ts';
+import { cutOffHostsOf, listingRoundOf } from '../report/downtime/cut-off.ts';
 import { withCurrentLists } from '../report/downtime/records.ts';
 import { hostStatusesOf } from './host-status.ts';
 import { recordDowntime } from './record-downtime.ts';
@@ -136,12 +137,16 @@ async function publish(
 		status === writer.status && (await kv.readIndexOf(statusFolder.slice(0, -1))) <= lock.index;
 	const hasStatus = isStatusCurrent || (await writeStatusKeys(values, lock, context, timeLimit()));
 
-	const downtime = digestOf([...withCurrentLists(new Map(), { ...world, now: 0 })]);
+	const cutOff = cutOffHostsOf(plan);
+	const downtime = digestOf([
+		...withCurrentLists(new Map(), { ...world, now: 0 }),
+		...[...cutOff.keys()].sort().map((host) => [host, listingRoundOf(world.now)]),
+	]);
 	// Nova's time belongs to a recovery that is about to take a step.
 	const mayAskNova = !plan.isActionScheduled && !isPatientLockTaken(world, 'nova');
 	const hasDowntime =
 		downtime === writer.downtime ||
-		(await recordDowntime(world, context, { hasTime: timeLimit(), mayAskNova }));
+		(await recordDowntime(world, context, { hasTime: timeLimit(), mayAskNova }, cutOff));
 
 	const { status: _, downtime: __, ...rest } = writer;
 	const updated = { ...rest, ...(hasStatus && { status }), ...(hasDowntime && { downtime }) };

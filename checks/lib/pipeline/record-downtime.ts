@@ -4,9 +4,17 @@ import type { Context } from '#core/context.ts';
 import { changeLastingKey } from '#core/kv/reports.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import { isSameJson, type World } from '#core/model/world.ts';
+import { readAllVms, readServices } from '#core/observe/nova.ts';
 import { downtimeFolder } from '#core/schema/kv/report-keys.ts';
 import type { DowntimeRecord, RecordedVm } from '../model/downtime.ts';
 import { awaitsActor, withActor } from '../report/downtime/actors.ts';
+import {
+	type CutOffHosts,
+	currentCutOffRecords,
+	type HostListing,
+	isListingDue,
+	withListing,
+} from '../report/downtime/cut-off.ts';
 import { outdatedRecords, withCurrentLists } from '../report/downtime/records.ts';
 import { parseDowntimeRecord, readDowntime } from '../stored-downtime.ts';
 
@@ -41,11 +49,27 @@ function openLogReader(world: World, { nova }: Context, { hasTime, mayAskNova }:
 
 const awaitsLogs = (record: DowntimeRecord) => record.vms.some((vm) => awaitsActor(vm, record));
 
+/** Returns a function that lists a host's VMs and their moves, or gives null. It asks no more once Nova has failed. */
+function openHostLister(world: World, { nova }: Context) {
+	let [services, hasFailed] = [world.services, false];
+	return async (host: string): Promise<HostListing | null> => {
+		if (!nova || hasFailed) return null;
+		services ??= await readServices(nova, world);
+		const name = services.ok && services.byHost.get(host)?.host;
+		if (!name) return null;
+		const vms = await readAllVms(name, nova);
+		const moves = vms.ok ? await nova.readMigrations({ host: name }) : vms;
+		hasFailed = !moves.ok;
+		return vms.ok && moves.ok ? { name, vms: vms.value, moves: moves.value } : null;
+	};
+}
+
 /** Returns whether the records are complete. If not, a later cycle goes on. */
 export async function recordDowntime(
 	world: World,
 	context: Context,
 	limits: Limits,
+	cutOffHosts: CutOffHosts,
 ): Promise<boolean> {
 	const { entries, records } = await readDowntime(context.kv);
 	const updated = withCurrentLists(records, world);
@@ -72,5 +96,13 @@ export async function recordDowntime(
 	);
 	let isComplete = true;
 	for (const [name, record] of inOrder) isComplete = (await store(name, record)) && isComplete;
+	const list = openHostLister(world, context);
+	for (const [name, record] of currentCutOffRecords(records, cutOffHosts, world.now)) {
+		if (!isListingDue(record, world.now)) continue;
+		if (!limits.hasTime()) return false;
+		const listing = limits.mayAskNova ? await list(record.host) : null;
+		const listed = listing ? withListing(record, listing, world.now) : record;
+		isComplete = (await store(name, listed)) && isComplete;
+	}
 	return isComplete;
 }

@@ -168,6 +168,7 @@ export const fixes = {
 		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,
 	setMaintenance: ({ name }: Named) =>
 		`hostmonitor maintenance ${shellQuote(name)} --for 4h --reason "TEXT"`,
+	drain: ({ name }: Named) => `hostmonitor drain ${shellQuote(name)} --reason "TEXT"`,
 	clearMaintenance: ({ name }: Named) => `hostmonitor maintenance --clear ${shellQuote(name)}`,
 	resume: ({ pause }: { readonly pause: string }) => `hostmonitor resume ${shellQuote(pause)}`,
 	explain: ({ name }: Named) => `hostmonitor explain ${shellQuote(name)}`,

@@ -9,9 +9,11 @@ import { InputError } from '#core/base/errors.ts';
 import { type Plan, plan as planOf } from '#core/decide/plan.ts';
 import { countText, escapeBidiControls, timeText } from '#core/messages/text.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
-import type { HostFacts } from '#core/model/world.ts';
+import type { HostFacts, World } from '#core/model/world.ts';
+import { readServices } from '#core/observe/nova.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
 import { resolveHosts } from '../cli/host-arguments.ts';
+import type { OperatorContext } from '../cli/operator.ts';
 import type { Arguments, Options } from '../cli/options.ts';
 import { type Output, table, toned } from '../cli/output.ts';
 import { compareNaturally } from '../cli/racks.ts';
@@ -30,6 +32,14 @@ interface HostRow {
 	readonly is_protected: boolean;
 	/** Why it is not protected. */
 	readonly reason: { readonly code: string; readonly text: string } | null;
+	/** How many VMs Nova has on it, in any state. Null if Nova has not said. */
+	readonly vms: number | null;
+	/** Its compute service. Null if Nova cannot be read, or does not list it. */
+	readonly nova: {
+		readonly is_up: boolean;
+		readonly is_enabled: boolean;
+		readonly disabled_reason: string | null;
+	} | null;
 	readonly power: 'on' | 'off' | 'unknown';
 	/** `who` is `consul maint` for Consul's own maintenance mode. */
 	readonly maintenance: {
@@ -59,6 +69,20 @@ function reasonsByHost(plan: Plan, findings: readonly Finding[], kvPrefix: strin
 	return { monitored, reasons };
 }
 
+const novaText = ({ nova }: HostRow) =>
+	nova ? `${nova.is_enabled ? 'enabled' : 'disabled'}${nova.is_up ? '' : ', down'}` : '?';
+
+/** Returns the compute services by Consul's names, and the numbers of VMs by Nova's. Both are empty if Nova fails. */
+async function readNova(world: World, { nova }: OperatorContext) {
+	const [services, counts] = nova
+		? await Promise.all([world.services ?? readServices(nova, world), nova.readVmCounts()])
+		: [];
+	return {
+		services: services?.ok ? services.byHost : undefined,
+		vmCounts: counts?.ok ? counts.value : undefined,
+	};
+}
+
 function hostTable(rows: readonly HostRow[], { world }: Plan): Output {
 	const networks = inDisplayOrder(world.settings.networks);
 	const noSegment = world.masakari?.ok ? '-' : '?';
@@ -66,11 +90,13 @@ function hostTable(rows: readonly HostRow[], { world }: Plan): Output {
 		set ? escapeBidiControls(`${set.who}${set.until ? ` until ${set.until}` : ''}`) : '-';
 	return table(
 		[
-			['host', ...networks, 'segment', 'power', 'maintenance', 'protected'],
+			['host', ...networks, 'segment', 'VMs', 'Nova', 'power', 'maintenance', 'protected'],
 			...rows.map((row) => [
 				row.host,
 				...Object.values(row.networks),
 				row.segment ?? noSegment,
+				`${row.vms ?? '?'}`,
+				novaText(row),
 				powerText(row),
 				maintenanceText(row),
 				row.reason ? toned('warning', `no: ${row.reason.text} [${row.reason.code}]`) : 'yes',
@@ -99,7 +125,7 @@ const options = {
 	json: {
 		help: [
 			'print {hosts}, each with {host, networks, segment, is_monitored, is_protected, reason,',
-			'power, maintenance}',
+			'vms, nova, power, maintenance}',
 		],
 	},
 } as const satisfies Options;
@@ -114,8 +140,10 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const known = new Set(reasons.keys());
 	const names = operands.length > 0 ? resolveHosts(operands, known) : [...known];
 	const reportOn = hostReportsOf(plan, linkFindings(plan));
+	const { services, vmCounts } = await readNova(world, operator);
 	const rows = names.sort(compareNaturally).map((host): HostRow => {
 		const [{ facts, networks, power }, reason] = [reportOn(host), reasons.get(host)];
+		const service = services?.get(host);
 		return {
 			host,
 			networks,
@@ -123,6 +151,14 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			is_monitored: monitored.has(host),
 			is_protected: !reason,
 			reason: reason ? { code: reason.code, text: reason.summary } : null,
+			vms: (service && vmCounts?.get(service.host)) ?? null,
+			nova: service
+				? {
+						is_up: service.isUp,
+						is_enabled: service.isEnabled,
+						disabled_reason: service.disabledReason,
+					}
+				: null,
 			power,
 			maintenance: maintenanceOf(facts),
 		};
@@ -148,6 +184,7 @@ export const hosts = defineCommand({
 	help: [
 		[
 			'Lists each compute host with its state on each network, its failover segment, its',
+			'number of VMs, whether it is enabled and up in Nova, its',
 			'power, its maintenance, and whether it is protected. A host is protected if hostmonitor',
 			'would notify Masakari, should that host alone fail now. If it is not, the row says why,',
 			'with a [code] that you can look up in the runbook. HOST may be a pattern, such as',

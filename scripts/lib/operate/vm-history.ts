@@ -1,7 +1,11 @@
 /** `hostmonitor history --vms`: which VMs were down, for how long, and who has brought them back. */
 
 import { type Actor, type DowntimeRecord, downtimeLimits } from '#checks/model/downtime.ts';
-import { type DownPeriod, downPeriodsIn } from '#checks/report/downtime/periods.ts';
+import {
+	cutOffPeriodsOf,
+	type DownPeriod,
+	downPeriodsIn,
+} from '#checks/report/downtime/periods.ts';
 import { isHarmlessWork, type Outage } from '#checks/report/history/outages.ts';
 import { InputError } from '#core/base/errors.ts';
 import { countText, nameListText, timeText } from '#core/messages/text.ts';
@@ -37,6 +41,8 @@ function describePeriod(period: DownPeriod, { since, until: selectedUntil, now }
 		user: vm.end?.user ?? null,
 		is_certain: isCertain,
 		is_planned: isPlanned,
+		/** It ran, but its host lacked a network. Such a period counts in `cut_off`, and not in `total`. */
+		...(period.isCutOff && { is_cut_off: true }),
 	};
 }
 type VmRow = ReturnType<typeof describePeriod>;
@@ -71,7 +77,9 @@ export function vmHistoryOf(
 	selection: VmSelection,
 ) {
 	const { hosts, since, until } = selection;
-	const periods = downPeriodsIn(downtime);
+	const periods = [...downPeriodsIn(downtime), ...downtime.flatMap(cutOffPeriodsOf)].sort(
+		(a, b) => b.from - a.from,
+	);
 	const projects = parseProjects(selection.projects, periods);
 	const isSelected = ({ host, from, until: end, vm }: DownPeriod) =>
 		hosts.has(host) &&
@@ -79,14 +87,20 @@ export function vmHistoryOf(
 		(end ?? Infinity) >= since &&
 		(projects.size === 0 || projects.has(plainId(vm.project ?? '')));
 	const vms = periods.filter(isSelected).map((period) => describePeriod(period, selection));
-	const unrecorded = outages.filter(
-		(outage) => outage.stopped_vms === null && outage.vms?.total !== 0 && !isHarmlessWork(outage),
+	const unrecorded = outages.filter((outage) =>
+		outage.outcome === 'cut-off'
+			? downtime.some(
+					(one) =>
+						one.is_incomplete && one.host === outage.host && timeText(one.at) === outage.began_at,
+				)
+			: outage.stopped_vms === null && outage.vms?.total !== 0 && !isHarmlessWork(outage),
 	);
 	const oldest = downtime.reduce((at, record) => Math.min(at, record.at), Infinity);
 	return {
 		vms,
-		total: totalOf(vms.filter(({ is_certain }) => is_certain)),
+		total: totalOf(vms.filter(({ is_certain, is_cut_off }) => is_certain && !is_cut_off)),
 		doubtful: totalOf(vms.filter(({ is_certain }) => !is_certain)),
+		cut_off: totalOf(vms.filter(({ is_cut_off }) => is_cut_off)),
 		outages_without_vms: unrecorded.map(({ host, began_at }) => ({ host, began_at })),
 		oldest_record_at: downtime.length > 0 ? timeText(oldest) : null,
 	};
@@ -101,6 +115,13 @@ const actorTexts: Readonly<Record<Exclude<Actor, 'user'>, string>> = {
 	host: 'its host',
 	unknown: 'unknown',
 };
+
+function cutOffEndText({ state, ran_on }: VmRow): string {
+	if (state === 'down') return 'still cut off';
+	if (state !== 'running')
+		return `cut off until it was ${state === 'deleted' ? 'deleted' : 'stopped'}`;
+	return ran_on ? 'cut off until it was moved' : 'cut off, but never stopped';
+}
 
 function endText({ state, by, user, is_certain }: VmRow): string {
 	if (state === 'down') return is_certain ? 'still down' : 'may still be down';
@@ -121,7 +142,7 @@ function vmTable(vms: readonly VmRow[]): Output {
 		vm.state === 'running' ? (vm.ended_at ?? '-') : '-',
 		compactDurationText(vm.down_seconds),
 		printable(vm.ran_on ?? '-'),
-		endText(vm),
+		vm.is_cut_off ? cutOffEndText(vm) : endText(vm),
 	]);
 	const head = [
 		'VM',
@@ -138,17 +159,21 @@ function vmTable(vms: readonly VmRow[]): Output {
 
 const minutesText = (seconds: number) => `${(seconds / 60).toFixed(1)} min`;
 
-function sumText({ vms, total, doubtful }: VmHistory): string {
+function sumText({ vms, total, doubtful, cut_off: cutOff }: VmHistory): string {
 	// The selected period may begin before the records do, so this is no proof that all VMs ran.
 	if (vms.length === 0) return 'No VM is known to have been down.';
 	const isCut = vms.some((vm) => vm.selected_seconds < vm.down_seconds);
-	const stillDown = vms.filter(({ state, is_certain }) => state === 'down' && is_certain).length;
+	const stillDown = vms.filter(
+		(vm) => vm.state === 'down' && vm.is_certain && !vm.is_cut_off,
+	).length;
 	const sum = `for ${minutesText(total.seconds)} in all${isCut ? ', counting only the selected time' : ''}`;
 	return [
 		total.vms > 0 && `${countText(total.vms, 'VM was', 'VMs were')} down ${sum}.`,
 		stillDown > 0 && `${stillDown} of them ${stillDown === 1 ? 'is' : 'are'} still down.`,
 		doubtful.vms > 0 &&
 			`${countText(doubtful.vms, 'VM')} may have been down for ${total.vms > 0 ? 'a further ' : ''}${minutesText(doubtful.seconds)} in all.`,
+		cutOff.vms > 0 &&
+			`${countText(cutOff.vms, 'VM was', 'VMs were')} cut off for ${minutesText(cutOff.seconds)} in all, on a host that lacked a network.`,
 	]
 		.filter(Boolean)
 		.join(' ');

@@ -124,6 +124,8 @@ export function openNovaApi(
 				if (!isListed(host)) return refusal(404);
 				return { ok: true, value: nova.vmsOn(host).map(({ id }) => id) };
 			}),
+		readVmCounts: () =>
+			read(() => new Map(hosts.filter(isListed).map((host) => [host, nova.vmsOn(host).length]))),
 		readEvacuatedHosts: (wanted = 'done') =>
 			read(() => {
 				const done = nova.evacuations.filter(

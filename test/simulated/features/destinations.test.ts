@@ -21,9 +21,9 @@ test('VMs on a host without its tenant network page, and are recovered only with
 	const { cloud, run, wait, events, pages, recoveries } = await withOneDestination();
 	cloud.networks.cut('n02', 20, 1200, ['tenant']);
 	await wait(1000);
-	assert.match(events[0]?.text ?? '', /--disable n02 nova-compute$/);
-	assert.deepEqual([pages().length, recoveries()], [1, 0]);
-	for (const { text } of [...pages(), await run(status), await run(vms)]) {
+	assert.match(events[0]?.text ?? '', /hostmonitor drain n02 --reason "TEXT"$/);
+	assert.deepEqual([pages().length, recoveries()], [2, 0]);
+	for (const { text } of [...pages().slice(1), await run(status), await run(vms)]) {
 		assert.match(text, /Evacuated from n01 to n02, .*: vm1, vm\d+\./);
 		assert.doesNotMatch(text, /none is down/);
 	}
@@ -44,11 +44,11 @@ test('such VMs page in a maintenance of that host too, and are recovered once so
 	assert.equal(recoveries(), 1);
 });
 
-test('a tenant network that is lost after the recovery neither pages nor repeats its event', async () => {
+test('a tenant network that is lost after the recovery pages for its own host, and does not repeat the recovery', async () => {
 	const { cloud, wait, pages, recoveries } = await withOneDestination();
 	cloud.networks.cut('n02', 1000, 1900, ['tenant']);
 	await wait(2200);
-	assert.deepEqual([pages().length, recoveries()], [0, 1]);
+	assert.deepEqual([pages().map(({ host }) => host), recoveries()], [['n02'], 1]);
 });
 
 test('when the destination fails too, status calls no VM running, and has the step of the page', async () => {

@@ -5,10 +5,13 @@ import { test } from 'node:test';
 import type { Call } from '#cli/cli/command.ts';
 import type { Diagnostics } from '#cli/cli/diagnostics.ts';
 import { drain } from '#cli/operate/drain/command.ts';
+import { history } from '#cli/operate/history.ts';
+import { hosts as listHosts } from '#cli/operate/hosts.ts';
 import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { returnHost } from '#cli/operate/return/command.ts';
 import { migrateLive } from '#cli/simulator/live-migration.ts';
 import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
+import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import { cloudOf, host as hostWithRoom, vm as vmOfSize } from '#test/support/memory/capacity.ts';
 import { startCloud } from './operated-cloud.ts';
 
@@ -16,6 +19,7 @@ async function open(variant: Parameters<typeof startCloud>[0] = {}) {
 	const story = await startCloud({ vmCount: 3, ...variant });
 	const { cloud, run, wait, own } = story;
 	const { nova, time } = cloud;
+	cloud.scheduler.publishesReports = true;
 	await wait(30);
 	/** Calls `act` once, when the first migration of this VM enters the step. */
 	const inStep = (vm: VirtualVm, step: string, act: () => void) => {
@@ -56,6 +60,57 @@ test('three hosts are patched: no VM moves twice, and no alert comes', async () 
 	assert.ok(hosts.every((host) => isEnabled(host) && !isInMaintenance(host)));
 	assert.deepEqual([nova.migrations.length, events], [5, []]);
 });
+
+test('`hosts` shows the VMs of each host, and that a drained host is disabled', async () => {
+	const { drain, run } = await open();
+	assert.match((await run(listHosts)).text, /^n01 .* 3 +enabled /m);
+	await drain();
+	assert.match((await run(listHosts)).text, /^n01 .* 0 +disabled /m);
+});
+
+test('one host without its tenant network pages once, leads to drain, and its minutes are in the history', async () => {
+	const { cut, wait, drain, run, events, nova } = await open();
+	cut('n01');
+	await wait(1200);
+	assert.deepEqual([events.map(({ level }) => level), nova.migrations], [['critical'], []]);
+	assert.match(events[0]?.text ?? '', /run: hostmonitor drain n01 --reason "TEXT"$/);
+	assert.match((await run(history, '--vms')).text, /vm1 .* still cut off/);
+	assert.ok((await drain()).ok);
+	await wait(3600);
+	assert.deepEqual(
+		events.slice(1).map(({ level, kind }) => `${level} ${kind}`),
+		['info host-recovered'],
+	);
+	assert.match((await run(history)).text, /n01 +2[01] min.* cut off/);
+	assert.match((await run(history, '--vms')).text, /vm1 .* cut off until it was moved/);
+	const { total, cut_off } = JSON.parse((await run(history, '--vms --json')).text);
+	assert.deepEqual([total.vms, cut_off.vms, Math.round(cut_off.seconds / 180)], [0, 3, 20]);
+});
+
+test('the minutes of a VM end with the repair, and begin with its arrival on the cut-off host', async () => {
+	const { cut, wait, run, nova } = await open({ vmCount: 2 });
+	cut('n01', 'tenant', 1200);
+	await wait(600);
+	nova.addVm('n01');
+	await wait(1800);
+	const { vms } = JSON.parse((await run(history, '--vms --json')).text);
+	const minutes = vms.map((vm: { down_seconds: number }) => Math.floor(vm.down_seconds / 60));
+	assert.deepEqual(minutes, [10, 20, 20]);
+});
+
+for (const [what, cause] of Object.entries<(story: Story) => unknown>({
+	'its tenant network for two minutes': ({ cut }) => cut('n01', 'tenant', 120),
+	'its management network': ({ cut }) => cut('n01', 'management'),
+	'its tenant network in its maintenance': ({ run, cut }) =>
+		run(maintenance, 'n01 --reason cable').then(() => cut('n01')),
+}))
+	test(`a host that loses ${what} does not page, and its VMs do not count as cut off`, async () => {
+		const story = await open();
+		await cause(story);
+		await story.wait(1200);
+		assert.deepEqual(story.pages(), []);
+		assert.doesNotMatch((await story.run(history, '--vms')).text, /cut off/);
+	});
 
 test('the smallest VM moves first, and a dry run changes nothing', async () => {
 	const { drain, nova, second, isEnabled } = await open();
@@ -113,6 +168,39 @@ for (const [what, cause, expected] of refusals)
 		assert.deepEqual([ok, story.nova.migrations, story.isInMaintenance()], [false, [], false]);
 		assert.doesNotMatch(story.nova.serviceOf('n01').flags.disabledReason ?? '', /drain/);
 	});
+
+/** Stores what the controllers report of a link that loses packets. */
+function reportBadLink({ cloud, time }: Story, host: string, network: string, percent: number) {
+	const at = Math.round(time.wallTimeMs);
+	const fault = { kind: 'loss', loss_percent: percent, mtu: 1500, round_trip_ms: 1 };
+	const faults = [{ ...fault, is_useless: percent >= 30 }];
+	const links = { [host]: { last: 'bad', verdict: 'bad', repeats: 3, since: at, faults } };
+	const report = { version: 1, at, networks: { [network]: { hosts: 4, links } } };
+	for (const { name } of cloud.controllers) cloud.put(annotationKey('links', name), report);
+}
+
+for (const [host, network, percent, expected] of [
+	['n02', 'tenant', 50, /could send VMs to n02/],
+	['n01', 'storage', 50, /storage network, so a migration could hang/],
+	['n01', 'management', 50, /management network, so a migration could hang/],
+	['n01', 'tenant', 50, /1 of 1 host is drained/],
+	['n01', 'storage', 5, /1 of 1 host is drained/],
+] as const)
+	test(`if the ${network} link of ${host} loses ${percent} %, a drain of n01 says ${expected}`, async () => {
+		const story = await open();
+		reportBadLink(story, host, network, percent);
+		assert.match((await story.drain()).text, expected);
+	});
+
+test('one lost fabric of two is no obstacle, on the source or on a destination', async () => {
+	const names = ['management', 'tenant', 'storage', 'storage2'];
+	const agents = names.map((name) => [name, { http_addr: `unix:///run/consul/${name}.sock` }]);
+	const story = await open({ otherSettings: { networks: Object.fromEntries(agents) } });
+	for (const host of ['n01', 'n02']) story.cut(host, 'storage2');
+	await story.wait(400);
+	assert.deepEqual(story.pages(), []);
+	assert.match((await story.drain()).text, /1 of 1 host is drained/);
+});
 
 test('drain refuses a source that has just lost its management network', async () => {
 	const { cut, wait, drain } = await open();

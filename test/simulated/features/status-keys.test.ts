@@ -99,13 +99,13 @@ test('a host that runs without a network is degraded, and its finding follows wh
 	await wait(200);
 	const { stage, finding } = statusOf('n01') ?? assert.fail();
 	assert.deepEqual([stage, finding?.code], ['degraded', 'left-alone']);
-	assert.match((await run(status)).text, /its VMs may be cut off.*Disable it in Nova/s);
+	assert.match((await run(status)).text, /its VMs may be cut off.*hostmonitor drain n01/s);
 	cloud.nova.editService('n01', { isEnabled: false });
 	for (const vm of own) migrateLive(cloud.nova, vm, 'n02', 10);
 	await wait(60);
 	const { text } = await run(status);
 	assert.match(text, /n01 lost the tenant network: no VM runs there/);
-	assert.doesNotMatch(text, /Disable it/);
+	assert.doesNotMatch(text, /Disable it|hostmonitor drain/);
 });
 
 test('a network that no controller can read is unknown in every key', async () => {
@@ -196,7 +196,7 @@ test('hosts has a row for each host that a pattern selects, and agrees with stat
 	const { text } = await run(hosts, 'n0[1:3]');
 	assert.match(
 		text,
-		/^n01 +down +down +down +az1 +off +- +no: .*\nn02 +up +up +up +az1 +on +ann\S* until \S+ +no: .*\[held-by-maintenance\]\nn03 +up +up +up +az1 +on +- +yes\n\n1 of 3 /m,
+		/^n01 +down +down +down +az1 +0 +disabled, down +off +- +no: .*\nn02 +up +up +up +az1 +\d +enabled +on +ann\S* until \S+ +no: .*\[held-by-maintenance\]\nn03 +up +up +up +az1 +\d +enabled +on +- +yes\n\n1 of 3 /m,
 	);
 	const rows: { host: string; reason: { code: string } | null }[] = JSON.parse(
 		(await run(hosts, '--json')).text,

@@ -61,8 +61,12 @@ for (const { host, what, vector } of [
 
 test('a host that lost management and tenant but not storage is left alone, and every check says so', () =>
 	cloud.untilAllChecksMatch(
-		findingLinePattern('left-alone', 1, lostNetworksText({ management: 'down', tenant: 'down' })),
-		findingLinePattern('left-alone', 1, 'reachable'),
+		findingLinePattern(
+			'left-alone',
+			undefined,
+			lostNetworksText({ management: 'down', tenant: 'down' }),
+		),
+		findingLinePattern('left-alone', undefined, 'reachable'),
 	));
 
 test('a host whose storage agent alone died refuses probes, and every check names the agent (I1)', () =>

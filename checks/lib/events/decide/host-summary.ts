@@ -48,6 +48,8 @@ export interface HostSummary {
 	/** VMs may be down. False for a host that is back, while a pause or a maintenance puts their alert off. */
 	readonly hasVmsToBringBack: boolean;
 	readonly isInMaintenance: boolean;
+	/** Nova had no VM on it when its maintenance began, as after `drain`. */
+	readonly isEmptyInMaintenance?: boolean;
 	/** `evacuate_vms` no longer works on its VMs that are down. */
 	readonly hasAbandonedVms: boolean;
 	/** An obstacle has ended the announcement of its fencing, or allows none. */
@@ -170,6 +172,9 @@ export function summarizeHost(host: string, circumstances: Circumstances): HostS
 		hasVmsToBringBack:
 			mayHaveDownVms(host, stored) && (ofOutage !== null || isJustBack || !isPutOff),
 		isInMaintenance: facts.maintenance !== null,
+		isEmptyInMaintenance:
+			facts.maintenance !== null &&
+			stored.annotations['maintenance-vms'][host]?.value.ids.length === 0,
 		hasAbandonedVms: hasAbandonedVms(host, world),
 		isFencingCalledOff: !!holdEnd?.obstacle && !holdEnd.isAnnounced,
 		vms: list,

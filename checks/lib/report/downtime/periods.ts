@@ -17,6 +17,8 @@ export interface DownPeriod {
 	/** False if the host may only have been cut off, so that the VM ran all the time. */
 	readonly isCertain: boolean;
 	readonly isPlanned: boolean;
+	/** The VM ran, but its host lacked a network. */
+	readonly isCutOff?: true;
 }
 
 /** No host boots as quickly as this. */
@@ -85,3 +87,14 @@ export function downPeriodsIn(records: Iterable<DowntimeRecord>): DownPeriod[] {
 	}
 	return periods.sort((a, b) => b.from - a.from || a.vm.name.localeCompare(b.vm.name));
 }
+
+/** Returns the periods in which VMs ran on a host that lacked a network. `periodsOf` has none of them. */
+export const cutOffPeriodsOf = ({ host, at, closed_at, cut_off, vms }: DowntimeRecord) =>
+	(cut_off ? vms : []).map(
+		(vm): DownPeriod => ({
+			...{ vm, host, from: vm.down_at ?? at, until: vm.end?.at ?? closed_at ?? null },
+			state: vm.end?.state ?? (closed_at === undefined ? 'down' : 'running'),
+			on: vm.end?.on ?? null,
+			...{ isCertain: true, isPlanned: false, isCutOff: true },
+		}),
+	);

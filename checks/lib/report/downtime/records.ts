@@ -24,7 +24,7 @@ import {
 import { isFenced } from '../answers/down-vms.ts';
 
 /** The names sort by time: `20261122T120000Z-n1/`. The manual has that form, with its slash. */
-const nameOfRecord = (host: string, at: EpochMs): string =>
+export const nameOfRecord = (host: string, at: EpochMs): string =>
 	`${timeText(at).replace(/[-:]/g, '')}-${escapeForKey(host)}/`;
 
 function endOf({ state, on }: ListedVm, last: DowntimeEnd | undefined, seenAt: EpochMs) {
@@ -103,7 +103,8 @@ export function withCurrentLists(
 ): Map<string, DowntimeRecord> {
 	const updated = new Map(records);
 	for (const [name, record] of records)
-		if (record.closed_at === undefined) updated.set(name, { ...record, closed_at: world.now });
+		if (record.closed_at === undefined && !record.cut_off)
+			updated.set(name, { ...record, closed_at: world.now });
 	for (const [host, list] of vmLists(world.stored)) {
 		const name = nameOfRecord(host, list.at);
 		updated.set(name, recordOf(host, list, records.get(name), world));

@@ -7,7 +7,7 @@ import { holdsByCode } from '#core/codecs/holds.ts';
 import { withLaterPowerOffs } from '#core/decide/fencing/early-return.ts';
 import { failedAtMs, liveViews } from '#core/decide/host/state.ts';
 import { describeHold } from '#core/messages/hold-causes.ts';
-import { timeText } from '#core/messages/text.ts';
+import { networksText, timeText } from '#core/messages/text.ts';
 import {
 	type ClosedIncident,
 	failureTimeMs,
@@ -47,9 +47,10 @@ type Records = Pick<World, 'stored' | 'settings' | 'now'>;
  * What became of the recovery. `recovering` is the time before Masakari is notified.
  * `vms-stayed`: all VMs run, and some or all of them on the host itself, which is back. `unreported`:
  * no gate has held the host, and its grace period has not run out. `reported`: Masakari was notified, and
- * the incident has been deleted from the history.
+ * the incident has been deleted from the history. `cut-off`: the host ran, but lacked a network that its VMs need.
  */
 export type OutageOutcome =
+	| 'cut-off'
 	| 'unreported'
 	| 'reported'
 	| 'held'
@@ -158,6 +159,23 @@ function outageOfDowntime(downtime: DowntimeRecord, { now }: Records): Outage {
 			...vmEventsOf(downtime),
 		]),
 		advice: null,
+	};
+}
+
+/** Describes the time in which a host ran without a network. That ends with its repair, maintenance or failure. */
+function outageOfCutOff(record: DowntimeRecord, world: Records): Outage {
+	const { at, closed_at, cut_off } = record;
+	const networks = cut_off?.networks ?? [];
+	return {
+		...outageOfDowntime(record, world),
+		end: closed_at === undefined ? null : 'returned',
+		outcome: 'cut-off',
+		networks,
+		stopped_vms: null,
+		timeline: datedEvents(at, [
+			[at, `Consul lost it on ${networksText(networks)}`],
+			[closed_at, 'no longer cut off in service'],
+		]),
 	};
 }
 
@@ -274,10 +292,14 @@ export function outagesIn(world: Records, downtime: readonly DowntimeRecord[] = 
 			end: 'closed_at' in record ? record.closed_at : Infinity,
 		};
 	});
-	const { matched, others } = matchDowntime(spans, downtime);
+	const { matched, others } = matchDowntime(
+		spans,
+		downtime.filter(({ cut_off }) => !cut_off),
+	);
 	return [
 		...records.map(([host, record], i) => outageOf(host, record, matched[i], world)),
 		...others.map((record) => outageOfDowntime(record, world)),
+		...downtime.flatMap((record) => (record.cut_off ? outageOfCutOff(record, world) : [])),
 	].sort((a, b) => Date.parse(b.began_at) - Date.parse(a.began_at));
 }
 

@@ -94,9 +94,10 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	];
 	if (obstacles.length > 0) throw new InputError([...obstacles, 'Nothing was changed.'].join('\n'));
 
-	const sources = [...all.byHost].flatMap(([host, { service, report }]) =>
-		hosts.includes(host) ? { host, name: service.host, service, report } : [],
-	);
+	const sources = hosts.flatMap((host) => {
+		const found = all.byHost.get(host);
+		return found ? { ...found, host, name: found.service.host } : [];
+	});
 	const plans = await mapWithLimit(sources, maxParallelRequests, async ({ host, name, report }) => [
 		...planLines(host, answerOf(await readAllVms(name, nova))),
 		...(report.facts.maintenance

@@ -145,6 +145,21 @@ export async function disableUntilRepaired({ world, text, command, run }: Task, 
 	if (command && text.includes('Nothing was changed')) await run(command);
 }
 
+/** Drains a host whose link the operator could not repair, and returns it to service once that link is back. */
+export async function drainUntilRepaired({ world }: Task, host = '') {
+	const isCutOff = () => !world.cloud.networks.on('tenant').isOnline(host);
+	if (!isCutOff()) return;
+	await world.commandWithOutput(['drain', host, '--reason', 'paged']);
+	const isDrained = () => world.nova.serviceOf(host).flags.disabledReason?.includes('drain');
+	const returnLater = () =>
+		world.cloud.time.after(120, async () => {
+			if (!isDrained()) return;
+			if (!isCutOff()) await world.commandWithOutput(['maintenance', '--clear', host]);
+			returnLater();
+		});
+	returnLater();
+}
+
 export function destroyStrayGuests({ world }: Task, names = '') {
 	for (const host of names.match(/n\d\d/g) ?? [])
 		for (const vm of world.nova.vms) if (vm.host !== host) vm.copies.delete(host);

@@ -12,6 +12,7 @@ import {
 	blockAgain,
 	destroyStrayGuests,
 	disableUntilRepaired,
+	drainUntilRepaired,
 	endMaintenance,
 	isOff,
 	isRunning,
@@ -196,6 +197,12 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	// The work of a maintenance is not this operator's.
 	[/to move them away before the work goes on/, () => {}],
 	[/enable it once repaired\. To disable it, run: .* --disable (n\d\d)/, disableUntilRepaired],
+	[/without a restart, run: hostmonitor drain (n\d\d) --reason "TEXT"/, drainUntilRepaired],
+	// `drainUntilRepaired` watches the link itself.
+	[
+		/(?:if you have drained it|has all its networks again), run: hostmonitor maintenance --clear n\d\d/,
+		() => {},
+	],
 	[/cannot start: (.*?)\. Disable those until they are repaired/, disableUntilRepaired],
 	[/on (n\d\d(?:(?:,| and) n\d\d)*), look for the guest with/, destroyStrayGuests],
 	[/run this where `rabbitmqctl` works: `.*?`/, deleteQueues],

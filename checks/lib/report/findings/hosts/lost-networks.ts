@@ -1,7 +1,6 @@
 /**
  * Decides when the finding `left-alone` is critical. The matrix evacuates no host that has only lost
- * its tenant network. But if that happens to several hosts, as when a rack's switch fails, so many
- * VMs serve nobody that an operator must be woken.
+ * its tenant network. Its VMs then serve nobody until an operator repairs the link, or drains the host.
  */
 
 import type { Seconds } from '#core/base/time.ts';
@@ -24,10 +23,9 @@ const downOn = (vector: Vector) => Object.keys(vector).filter((n) => vector[n] =
 
 /**
  * Makes `left-alone` critical for hosts in service that have been down for `seconds` on a network
- * that their VMs need, if at least one other has, too. Like a failed host, they only warn in a pause
- * and in `mode: observe`.
+ * that their VMs need. Like a failed host, they only warn in a pause and in `mode: observe`.
  */
-export function withCutOffRacksCritical(
+export function withCutOffHostsCritical(
 	findings: readonly Finding[],
 	plan: Plan,
 	seconds: Seconds,
@@ -43,8 +41,7 @@ export function withCutOffRacksCritical(
 	const critical = new Set(
 		settings.networks
 			.filter((network) => network !== networkWithoutVms(settings))
-			.map((network) => findings.filter((found) => hasLost(found, network)))
-			.flatMap((ofNetwork) => (ofNetwork.length > 1 ? ofNetwork : [])),
+			.flatMap((network) => findings.filter((found) => hasLost(found, network))),
 	);
 	return findings.map((found) =>
 		critical.has(found) ? { ...found, level: levels.critical } : found,

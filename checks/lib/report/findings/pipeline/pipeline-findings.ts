@@ -32,7 +32,7 @@ import { failureSeriesFindings } from '../hosts/failure-series.ts';
 import { withHoldEnd } from '../hosts/hold-ends.ts';
 import { hostFindingWithoutIncident } from '../hosts/host-findings.ts';
 import { withLinkFindings } from '../hosts/link-findings.ts';
-import { minLossSeconds, withCutOffRacksCritical } from '../hosts/lost-networks.ts';
+import { minLossSeconds, withCutOffHostsCritical } from '../hosts/lost-networks.ts';
 import { faultyHostEntries } from '../protection/host-entries.ts';
 import { limitFindings } from '../protection/limit-findings.ts';
 import { blockedHostFindings } from '../recovery/block-findings.ts';
@@ -212,7 +212,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 	);
 	const all = [...ofHosts, ...vmFindings(plan, ofHosts)];
 	const cloud = cloudSituation(plan);
-	const rated = withCutOffRacksCritical(withLinkFindings(all, plan), plan, minLossSeconds);
+	const rated = withCutOffHostsCritical(withLinkFindings(all, plan), plan, minLossSeconds);
 	const unserved = unservedVmsOf(plan);
 	return worstFirst(withDestinationsCritical(rated, unserved, plan)).map((found) => {
 		const worded = inSituation(found, plan, {
