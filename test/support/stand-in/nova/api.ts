@@ -126,7 +126,17 @@ function listMigrations({ nova, query }: NovaRequest): ApiResponse {
 function listHypervisors(request: NovaRequest): ApiResponse {
 	const { nova, query } = request;
 	const pattern = query.get('hypervisor_hostname_pattern');
-	if (pattern === null) return page(request, 'hypervisors', nova.services.map(hypervisorFields));
+	if (pattern === null) {
+		const counts = Map.groupBy(
+			nova.servers.filter(({ status }) => status !== 'DELETED'),
+			hostOf,
+		);
+		const all = nova.services.map((service) => ({
+			...hypervisorFields(service),
+			running_vms: counts.get(service.host)?.length ?? 0,
+		}));
+		return page(request, 'hypervisors', all);
+	}
 	const found = nova.services.filter(({ host }) => host.includes(pattern));
 	if (found.length === 0)
 		return refusal(404, `No hypervisor matching '${pattern}' could be found.`);
