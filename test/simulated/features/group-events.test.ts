@@ -143,7 +143,7 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 			[1800, { n1: withoutTenant }],
 			[330, {}],
 		],
-		['warning host-waits n1', 'info host-back n1'],
+		['critical host-waits n1', 'info host-back n1'],
 	],
 	[
 		'a rack without its tenant network loses its storage',
