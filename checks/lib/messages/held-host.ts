@@ -12,6 +12,7 @@ import type { HeldHostFacts } from '../model/finding-facts.ts';
 import { type HeldHost, isHealthy } from './hold-remedies.ts';
 import { remedyFor } from './holds.ts';
 import {
+	bmcAnswerText,
 	briefNetworksText,
 	downVmsText,
 	heardVmsText,
@@ -84,6 +85,11 @@ export function heldWording({ holds, ...facts }: HeldHostFacts, situation: Situa
 		'error' in hold && hold.error ? `Cause: ${hold.error}` : remedy.evidence,
 		host.powered_off_at !== undefined &&
 			`hostmonitor sent it a power-off at ${timeText(host.powered_off_at)}, after its block in Ceph`,
+		// The remedy of hosts that failed together has the BMC's answer already.
+		!isHealthy(host) &&
+			hold.kind !== 'fell-together' &&
+			hold.gate !== 'power' &&
+			bmcAnswerText(host),
 		localDisksText(host),
 		...others.map((other) => `Another obstacle: ${causeText(other)}`),
 	);

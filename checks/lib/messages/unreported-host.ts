@@ -56,7 +56,10 @@ export function unreportedHostWording(
 	const [note, fix] = [diskLossNote(host), recoverFix(host, { isOff: true })];
 	const step = recoverStep(host, { isOff: true });
 	const repairOrCutPower = (repair: string) => ({
-		...run(`${repair}. Or cut the host's power. ${seenOffText(name)}${note}`, fix),
+		...run(
+			`${repair}. Or cut the host's power, and leave it off. ${seenOffText(name)}${note}`,
+			fix,
+		),
 		step,
 	});
 	if (holds.length === 0 && progress.kind === 'fencing' && progress.error === reasons.noBmcEntry)
@@ -81,9 +84,18 @@ export function unreportedHostWording(
 		return { summary, evidence, outlook: 'hostmonitor keeps trying.', next, step: 'check-host' };
 	}
 	if (progress.mode === 'verify' && progress.error === reasons.bmcOn) {
-		const outlook = 'With fencing.mode verify, hostmonitor waits until it is off.';
-		const next = `unless its VMs work, power ${name} off, and keep it off. Only if its BMC then fails, and you have seen that it has no power${note}, run: ${fix}`;
-		return { summary, evidence, outlook, next, step };
+		const outlook =
+			'Not evacuating until it is off. It must then stay off until its VMs have moved.';
+		const next = host.offersPowerOff
+			? `check its VMs. Only if they do not work${note}, run: ${recoverFix(host)}`
+			: `unless its VMs work, power ${name} off. Only if its BMC then fails, and you have seen that it has no power${note}, run: ${fix}`;
+		return {
+			summary,
+			evidence,
+			outlook,
+			next,
+			step: host.offersPowerOff ? recoverStep(host) : step,
+		};
 	}
 	const outlook = 'Not evacuating until it is proven off. hostmonitor keeps trying.';
 	return { summary, evidence, outlook, ...repairOrCutPower('if this lasts, repair its BMC') };

@@ -23,18 +23,17 @@ import { currentSnapshots, vectorsOf } from './network/snapshot.ts';
 
 /**
  * Returns the failed hosts that are not reported yet, except those that are held whatever Masakari
- * answers. If the hold of hosts that failed together has a time limit, they count too: what would
- * keep them from being fenced must be known before that is announced.
+ * answers. With `withStormHosts`, hosts that failed together count too.
  */
 const hostsWaitingForMasakari = (
 	stored: Stored,
 	self: string,
-	{ hasTimeLimit = false } = {},
+	{ withStormHosts = false } = {},
 ): string[] =>
 	[...(stored.views[self]?.value.hosts ?? [])].flatMap(([host, state]) => {
 		const isHeldAnyway = state.holds.some(
 			({ gate }) =>
-				!gates[gate].keepsReadingMasakari && !(hasTimeLimit && gates[gate].isOpenedByTime),
+				!gates[gate].keepsReadingMasakari && !(withStormHosts && gates[gate].isOpenedByTime),
 		);
 		const isReported = stored.incidents[host]?.value.state === 'notified';
 		return isLastKnownFailed(state) && !isHeldAnyway && !isReported ? host : [];
@@ -66,8 +65,10 @@ export function needsMasakari({
 	now,
 }: Pick<World, 'stored' | 'self' | 'settings' | 'now'>): boolean {
 	const states = [...(stored.views[self]?.value.hosts ?? [])];
-	const hasTimeLimit = longestStormHoldMs(settings) > 0;
-	const hasWaitingHost = hostsWaitingForMasakari(stored, self, { hasTimeLimit }).some(
+	// The alert about hosts that failed together says what would keep them from being fenced when their hold
+	// ends, and which disks their `recover` would erase. Their VMs are listed by Masakari's names.
+	const withStormHosts = longestStormHoldMs(settings) > 0 || settings.holdsForDisks === true;
+	const hasWaitingHost = hostsWaitingForMasakari(stored, self, { withStormHosts }).some(
 		(host) => !stored.incidents[host],
 	);
 	const incidents = [

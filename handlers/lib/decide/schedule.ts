@@ -20,6 +20,7 @@ import { awaitsMissedHeartbeats } from './gates/nova.ts';
 import { runsCrashKernel } from './host/crash-kernel.ts';
 import { isInOrJustAfterGap } from './host/observation-gaps.ts';
 import { hostGracePeriodMs } from './host/outage.ts';
+import { fencingOf, mayPowerOff } from './host/power-off-order.ts';
 import { isProbeSkipped } from './host/probes.ts';
 import { hasRecoverOverride, isDeclaredOff } from './host/recover-override.ts';
 import { graceStartOf, isHeldBy, lastOutageStart } from './host/state.ts';
@@ -241,8 +242,12 @@ function nextRecoveryStep(evaluated: HostFacts, context: PlanContext): RecoveryS
 	if (actionAfterStormHold(facts.host, context) === 'block')
 		return addressToBlock(facts, context) ? block : null;
 	if (isBlockNext(facts, context)) return block;
-	const action = nextFencingStep(facts, incident, fencing, now, (n) =>
-		isInOrJustAfterGap(n, context),
+	const action = nextFencingStep(
+		facts,
+		incident,
+		fencingOf(facts.host, fencing, context),
+		now,
+		(n) => isInOrJustAfterGap(n, context),
 	);
 	return action === null || action === 'proven' ? null : { kind: 'fence', host: facts, action };
 }
@@ -256,7 +261,7 @@ function backOffEnd(facts: HostFacts, context: PlanContext): UptimeSeconds | nul
 	const attemptAtMs = nextAttemptAt(facts.incident);
 	if (attemptAtMs === null) return null;
 
-	const { controller, failures = 0, next_try = 0 } = facts.incident?.fencing ?? {};
+	const { controller, mode, offs, failures = 0, next_try = 0 } = facts.incident?.fencing ?? {};
 	// After a failure, this controller waits longer than the others, which may be able to reach the
 	// BMC.
 	const handoverMs = failures > 0 && controller === self ? timersMs.fencingHandover : 0;
@@ -267,7 +272,9 @@ function backOffEnd(facts: HostFacts, context: PlanContext): UptimeSeconds | nul
 		isDeclaredOff(facts, context) ||
 		runsCrashKernel(facts, context) ||
 		isNewBlockDue(facts, context);
-	const timesMs = needsNoBmc ? [attemptAtMs] : [attemptAtMs, fencingAtMs];
+	// Nor does the first power-off wait for the back-off of readings that have found the host on.
+	const isNewlyOrdered = mode === 'verify' && !offs && mayPowerOff(facts.host, context);
+	const timesMs = needsNoBmc || isNewlyOrdered ? [attemptAtMs] : [attemptAtMs, fencingAtMs];
 	const endMs = Math.max(...timesMs.map((timeMs) => zeroIfFarAhead(timeMs, now)));
 	return uptime + (endMs - now) / 1000;
 }

@@ -164,6 +164,8 @@ const blocklistEntry = (address: string): string =>
  */
 export const fixes = {
 	recover: ({ name }: Named) => `hostmonitor recover ${shellQuote(name)} --reason "TEXT"`,
+	recoverWithPowerOff: ({ name }: Named) =>
+		`hostmonitor recover ${shellQuote(name)} --power-off --reason "TEXT"`,
 	recoverConfirmedOff: ({ name }: Named) =>
 		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,
 	setMaintenance: ({ name }: Named) =>
@@ -245,6 +247,7 @@ export function vmRecoveryText({ total, running, failed, why: failureReasons }: 
 			? `, ${failed} failed: ${failedVmsText(failureReasons.slice(0, failed))}${more}`
 			: '';
 	const [is, has] = running === 1 || total === 1 ? ['is', 'has'] : ['are', 'have'];
-	const state = running < total ? `${has} recovered` : `${is} ACTIVE in Nova`;
-	return `${running} of ${countText(total, 'VM')} ${state}${failures}`;
+	// Stopped VMs move too, and are not counted. So "2 of 2" would claim too much.
+	if (running >= total) return `${countText(running, 'VM')} ${is} ACTIVE in Nova${failures}`;
+	return `${running} of ${countText(total, 'VM')} ${has} recovered${failures}`;
 }

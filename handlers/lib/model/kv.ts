@@ -32,6 +32,8 @@ export const hostOverrideShape = shape.kvValue({
 	...overrideShape.properties,
 	/** Of a maintenance: those that other operators have set for the same host, and that end no later. */
 	others: shape.optional(shape.listOf(overrideShape)),
+	/** Of a `recover --power-off`. `outages` identifies the outage that it is for, as in an incident. */
+	power_off: shape.optional(shape.object({ outages: shape.recordOf(shape.count) })),
 });
 
 /** KV `paused`: all pauses, by name. */

@@ -167,6 +167,8 @@ export interface World {
 export interface Readiness {
 	/** The hosts that have no entry in the fencing file. */
 	readonly hostsWithoutBmc: ReadonlySet<string>;
+	/** By host, why its entry in that file allows only readings. */
+	readonly powerOffObstacles?: ReadonlyMap<string, string>;
 	/** The VMs that have a disk which is no volume. */
 	readonly ownDisks: ForecastCounts;
 	/** The VMs that are not `ACTIVE`. Absent if no gate depends on them. */

@@ -316,6 +316,7 @@ function readReadiness(world: World, context: Context): Readiness {
 	};
 	return {
 		hostsWithoutBmc: new Set(fence.hostsWithoutEntry(hosts)),
+		powerOffObstacles: fence.powerOffObstacles(hosts),
 		ownDisks: countsBy(settings.holdsForDisks && readOwnDisks),
 		...(holdsForQueues(settings) && { inactiveVms: countsBy(readInactiveVms) }),
 	};

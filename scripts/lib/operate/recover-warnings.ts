@@ -10,6 +10,7 @@ import { fixes, networksText, vmNameText } from '#core/messages/text.ts';
 import { holdsForQueues, type Settings } from '#core/model/settings.ts';
 import { timersMs } from '#core/model/timers.ts';
 import type { HostFacts, PlanContext, World } from '#core/model/world.ts';
+import { requestsPowerOff } from './recover-power-off.ts';
 
 /**
  * Warns if the host is still up on a network and fencing is `none`. Nothing would then stop its VMs
@@ -31,7 +32,7 @@ export function heartbeatWarning(facts: HostFacts, context: PlanContext): string
 		none: 'If its VMs are running, they would run twice. Power it off first.',
 		verify: 'It is evacuated only once its BMC reports power off.',
 		'power-off': 'It would be powered off, which stops any VM that still runs there.',
-	}[context.settings.fencing.mode];
+	}[requestsPowerOff(facts.host, context) ? 'power-off' : context.settings.fencing.mode];
 	return `${facts.name} seems to be running: Nova has received its heartbeats since Consul lost it. ${effect}`;
 }
 

@@ -24,6 +24,8 @@ interface Surroundings {
 export class VirtualPower {
 	/** What a controller reads from the BMC of a host with power. `nothing`: it neither answers nor acts. */
 	bmcReading: (host: string, controller: string) => BmcAnswer = () => 'on';
+	/** Why the logins in `fencing.yaml` may only read, if that is so. */
+	powerOffObstacle: string | null = null;
 	/** Whether `fencing.yaml` lists the host. */
 	hasEntry: (host: string) => boolean = () => true;
 	/** How long each operation of a BMC takes. */

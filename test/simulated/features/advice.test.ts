@@ -60,7 +60,7 @@ test('with verify, the page asks for a power-off, which is noticed within 90 s',
 	await wait(900);
 	assert.match(
 		events[0]?.text ?? '',
-		/power n01 off, and keep it off\. Only if its BMC then fails/,
+		/must then stay off .* run: hostmonitor recover n01 --power-off/,
 	);
 	cloud.machine('n01').enter('off');
 	await wait(90);
@@ -106,7 +106,7 @@ for (const [hosts, names] of [
 		for (const vm of cloud.nova.vms.slice(0, 2)) vm.hasLocalDisk = true;
 		for (const host of hosts) cloud.machine(host).fail('hung', 20);
 		await until(() => pages()[0]);
-		assert.match(pages()[0]?.text ?? '', new RegExp(`VMs with local disks: ${names}\\.`));
+		assert.match(pages()[0]?.text ?? '', new RegExp(`VMs that may have local disks: ${names}\\.`));
 		assert.match((await run(recover, 'n01 --reason x')).text, /of its VMs: vm1\./);
 	});
 

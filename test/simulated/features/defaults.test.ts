@@ -38,15 +38,17 @@ const failures = {
 	'loses its storage': (cloud: Cloud) => cloud.networks.cut('n01', 20, Infinity, ['storage']),
 };
 
-/** Cuts the power of these hosts and their BMCs, runs the `recover` of an alert, and awaits Masakari. */
+/** Runs the `recover` of an alert, and awaits Masakari. For `--is-off`, the hosts and their BMCs first lose their power. */
 async function followAlert(
 	{ cloud, run, until, wait }: Awaited<ReturnType<typeof startWith>>,
 	next: string | undefined,
 	hosts = ['n01'],
 ) {
 	const [, args = ''] = /run: hostmonitor recover (.*)/.exec(next ?? '') ?? [];
-	for (const host of hosts) cloud.machine(host).enter('off');
-	withSilentBmcs(cloud);
+	if (args.includes('--is-off')) {
+		for (const host of hosts) cloud.machine(host).enter('off');
+		withSilentBmcs(cloud);
+	}
 	await wait(30);
 	assert.ok((await run(recover, args.replaceAll('"', ''))).ok, next);
 	await until(() => cloud.masakari.rows.length === hosts.length);

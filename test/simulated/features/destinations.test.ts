@@ -58,7 +58,7 @@ test('when the destination fails too, status calls no VM running, and has the st
 	await until(() => pages()[0]);
 	const [{ text }, next = ''] = [await run(status), pages()[0]?.parts?.next];
 	assert.match(text, /n01 has failed: 2 moved VMs may not be working/);
-	assert.doesNotMatch(text, /2 of 2 VMs are ACTIVE/);
+	assert.doesNotMatch(text, /2 VMs are ACTIVE/);
 	assert.match(next, /^make sure that n02 is off\. Ask who disabled n03, n04/);
 	assert.ok(text.includes(next), text);
 });

@@ -7,6 +7,7 @@ export const noFence: Fence = {
 	readPower: async () => ({ kind: 'error', error: 'no fence agent' }),
 	entryIdOf: () => undefined,
 	hostsWithoutEntry: () => [],
+	powerOffObstacles: () => new Map(),
 	devicesOf: async () => [],
 	powerOn: async () => ({ ok: false, error: 'no fence agent' }),
 	powerOff: async () => ({ ok: false, error: 'no fence agent' }),

@@ -180,7 +180,7 @@ step('step 6 protects all hosts, with every recommended line', async () => {
 step('step 7 moves the VM off the host that has lost its power, and sends a mail', async () => {
 	assert.match(await runBlock(7), /^fire-drill$/m);
 	await runBlockWithPassword(7);
-	const hasMail = () => logged('mail').some((mail) => /1 of 1 VM is ACTIVE/.test(mail));
+	const hasMail = () => logged('mail').some((mail) => /\b1 VM is ACTIVE/.test(mail));
 	await eventually(hasMail, { timeoutMs: 400_000, what: 'the mail about the recovery' });
 	assert.match(await runBlock(7), /ACTIVE compute-[12]/);
 	assert.deepEqual(logged('notification'), ['notification STOPPED compute-3']);

@@ -84,6 +84,8 @@ export interface Outage {
 	readonly is_planned: boolean;
 	/** Whether hostmonitor requested a power-off, and the host was then proven off, or it has sent one during the evacuation. */
 	readonly powered_off: boolean;
+	/** The operator who has run `recover --power-off`, if anybody has. */
+	readonly power_off_by?: string;
 	/** The id of the notification in Masakari. */
 	readonly notification: string | null;
 	/** Null if the host was not evacuated, or Nova did not provide the numbers. */
@@ -209,6 +211,7 @@ function outageOf(
 			isHeldAsPlanned && !(downtime && !downtime.is_planned && mayHaveStoppedVms(downtime)),
 		powered_off:
 			!!incident && wasPoweredOff(withLaterPowerOffs(host, incident, world.stored)) === true,
+		...(incident?.power_off_order && { power_off_by: incident.power_off_order.who }),
 		notification: incident?.uuid ?? null,
 		vms: vms
 			? {

@@ -92,7 +92,11 @@ export function timelineOf(record: OutageRecord, start: number): TimelineEvent[]
 			lost.length > 0 ? `down on ${inDisplayOrder(lost).join(', ')}` : 'down',
 		],
 		[record.opened_at, `failure confirmed: ${healthText(record.vector)}`],
-		operatorCommandEvent('recovery requested', record.recover),
+		operatorCommandEvent('power-off ordered', record.power_off_order),
+		operatorCommandEvent(
+			'recovery requested',
+			record.recover?.at === record.power_off_order?.at ? undefined : record.recover,
+		),
 		// The force-down step starts only after a proof of power-off, so its start dates an earlier
 		// proof. The time of that proof is otherwise lost, because an expired proof is replaced by a
 		// new power-off.

@@ -17,6 +17,7 @@ import {
 	withHostPower,
 } from '../../decide/fencing/power-loss.ts';
 import { isNonPowerProof } from '../../decide/fencing/proof.ts';
+import { fencingOf } from '../../decide/host/power-off-order.ts';
 import type { StepOf } from '../../decide/steps.ts';
 import type { Lock } from '../../kv/lock.ts';
 import { deleteAnnotation, updateView } from '../../kv/store.ts';
@@ -80,7 +81,8 @@ export async function startFencingRound(
 	} = revalidated;
 	const commitRound = async (facts: HostFacts) => {
 		const start = newAttemptStart(world, context);
-		const incident = withNewRound(facts.incident, facts, action, fencingSettings, start, {
+		const fencing = fencingOf(facts.host, fencingSettings, world);
+		const incident = withNewRound(facts.incident, facts, action, fencing, start, {
 			isInStorm: alongWith !== undefined,
 		});
 		const committed = await commitIntent(incident, { step: { host: facts }, world }, lock, context);

@@ -23,6 +23,7 @@ import {
 } from '../../decide/fencing/fencing.ts';
 import { evaluateGates } from '../../decide/gates/gates.ts';
 import { verdictOn } from '../../decide/host/evaluate.ts';
+import { mayPowerOff } from '../../decide/host/power-off-order.ts';
 import { hasRecoverOverride } from '../../decide/host/recover-override.ts';
 import { graceStartOf } from '../../decide/host/state.ts';
 import { contextOf, type Plan, plan } from '../../decide/plan.ts';
@@ -139,6 +140,8 @@ export function isStillFailed(job: FenceJob, current: Plan): boolean {
 	const { hosts, view, world } = current;
 	const facts = hosts.get(job.host);
 	if (facts?.verdict !== 'recovery' || !isCurrentRound(facts.incident, job)) return false;
+	// An operator's order may have ended since the commit (I27).
+	if (!mayPowerOff(job.host, world)) return false;
 	// `facts.verdict` can be `recovery` just because of our commit. So the matrix itself must give
 	// that verdict too, unless an operator has run `recover`.
 	if (verdictOn(facts, world) !== 'recovery' && !hasRecoverOverride(world, job.host)) return false;
@@ -242,14 +245,14 @@ function logReading({ log }: Context, host: string, reading: PowerReading): void
 export async function runFencingRound(
 	job: FenceJob,
 	context: Context,
-	mayPowerOff = makeRequestGuard(context, job, (current) => isStillFailed(job, current)),
+	isAllowed = makeRequestGuard(context, job, (current) => isStillFailed(job, current)),
 ): Promise<void> {
 	const { clock, fence, fenceEndDeadline } = context;
 	const fencingSettings = context.settings.fencing;
 	const stored = await readStored(context);
 	const incident = stored.incidents[job.host]?.value;
 	if (fencingSettings.mode === 'none' || !incident || !isCurrentRound(incident, job)) return;
-	if (job.action === 'power-off' && !(await powerOff(context, job, incident, mayPowerOff))) return;
+	if (job.action === 'power-off' && !(await powerOff(context, job, incident, isAllowed))) return;
 	// `readings` numbers the reading that is about to be made, and includes the consecutive readings
 	// of `off` from earlier rounds. `fencingSettings.readings` of them are a proof.
 	for (let readings = (incident.fencing?.readings ?? 0) + 1; ; readings++) {

@@ -250,12 +250,8 @@ export async function startRefenceRound(
 	lock: Lock,
 	context: Context,
 ): Promise<StartResult> {
-	const {
-		settings: { fencing },
-		clock,
-	} = context;
-	if (fencing.mode !== 'power-off' || clock.uptime() > context.fenceEndDeadline)
-		return notStartedResult(null);
+	const { clock } = context;
+	if (clock.uptime() > context.fenceEndDeadline) return notStartedResult(null);
 	const { host, action } = planned;
 	const [observed, { objection, awaitsNova }] = await Promise.all([
 		observe(context, previous),

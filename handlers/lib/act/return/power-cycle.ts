@@ -1,6 +1,6 @@
 /**
- * Decides whether `hostmonitor return --power-on` may switch a host, and powers off one that is blocked in
- * Ceph, so that it boots without the old copies of its VMs. Only an operator's command gets here.
+ * Decides whether `hostmonitor return --power-on` may switch a host, and powers off one that hangs or is
+ * blocked in Ceph, so that it boots without the old copies of its VMs. Only an operator's command gets here.
  */
 
 import type { Context } from '../../context.ts';
@@ -9,7 +9,9 @@ import { wrongBmcOf } from '../../decide/host/bmc-trust.ts';
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { unreturnedIncident } from '../../decide/incident/return-to-service.ts';
 import { readStored } from '../../kv/store.ts';
-import { pausesInForce, type World } from '../../model/world.ts';
+import { isUpNowhere } from '../../model/health.ts';
+import { hasMovedAllVms, proofSourceOf } from '../../model/incident.ts';
+import { type HostFacts, pausesInForce, type World } from '../../model/world.ts';
 
 /**
  * The hosts that this run of the command is starting, until they are back. `going-off`: we have asked
@@ -35,6 +37,13 @@ function mayHaveForeignBmc(host: string, world: World): boolean {
 		wrongBmcOf(host, stored) !== null
 	);
 }
+
+/**
+ * Whether an evacuated host has been unreachable since its failure, and nothing has shown it off. If it has
+ * power, it then hangs. One that was proven off may be booting, and a crash kernel may be writing its dump.
+ */
+export const mayHang = ({ vector, incident }: HostFacts): boolean =>
+	!!incident && hasMovedAllVms(incident) && isUpNowhere(vector) && !proofSourceOf(incident);
 
 /** Returns why we must not touch the host's power, or null. */
 export function switchingRefusal(host: string, world: World): string | null {
@@ -65,9 +74,9 @@ export function powerCycleRefusal(host: string, world: World): string | null {
 	return null;
 }
 
-/** Powers off a blocked host. KV is read again just before, because somebody may have set a pause. */
-export function powerOffBlockedHost(host: string, world: World, context: Context) {
-	context.log('warn', 'return --power-on powers off a blocked host, to start it again', { host });
+/** Powers off a hung or blocked host. KV is read again just before, because somebody may have set a pause. */
+export function powerOffForCycle(host: string, world: World, context: Context) {
+	context.log('warn', 'return --power-on powers off a host, to start it again', { host });
 	return context.fence.powerOff(host, async () => {
 		const current = { ...world, stored: await readStored(context), now: context.clock.now() };
 		return (switchingRefusal(host, current) ?? powerCycleRefusal(host, current)) === null;

@@ -153,8 +153,11 @@ export function withNewRound(
 	const { doubt: _, ...lastFencing } = withoutNonReadingResult(previous?.fencing);
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
 	const { power: __, last_result: ___, proven_at: ____, ...withoutReading } = lastFencing;
+	// The failures of the mode `verify` are mostly readings of "on", and say nothing about a power-off.
+	const { error: _____, ...unfailed } = { ...withoutReading, failures: 0 };
+	const beforePowerOff = lastFencing.mode === 'verify' ? unfailed : withoutReading;
 	const carriedOver = {
-		'power-off': { ...withoutReading, offs: lastFencing.offs + 1 },
+		'power-off': { ...beforePowerOff, offs: lastFencing.offs + 1 },
 		read: lastFencing,
 		block: lastFencing,
 	};

@@ -16,6 +16,7 @@ import type { PowerReading } from '../../model/power.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
+import { mayPowerOff } from '../host/power-off-order.ts';
 import { isSeenAlive, returnedAt } from '../host/state.ts';
 import { hostIpIn } from './block-address.ts';
 import { earlyReturnOf } from './early-return.ts';
@@ -29,9 +30,9 @@ export const runsWithoutReboot = ({ is_cleaned_up }: Block): boolean => is_clean
  * its repair by then.
  */
 export function isPowerOffPending(host: string, incident: Incident, world: World): boolean {
-	const { settings, stored, now } = world;
+	const { stored, now } = world;
 	const block = stored.annotations.blocked[host]?.value;
-	if (settings.fencing.mode !== 'power-off' || block?.confirmed_at === undefined) return false;
+	if (block?.confirmed_at === undefined || !mayPowerOff(host, world)) return false;
 	if (block.is_cleaned_up || block.power_off?.is_over) return false;
 	const { state, opened_at, acknowledged, forgotten, fencing, notified_at = 0 } = incident;
 	if (state !== 'notified' || opened_at !== block.opened_at) return false;

@@ -23,6 +23,7 @@ import {
 	awaitsNotification,
 	emptyState,
 	graceStartOf,
+	isHeldBy,
 	isHeldByStormGates,
 	lastOutageStart,
 } from '../host/state.ts';
@@ -45,6 +46,8 @@ function needsBmcForVerdict(host: string, state: HostState | undefined, world: W
 	return dependsOnBmc && !world.stored.maintenance[host] && isKnownOnlyByBmc(host, world);
 }
 
+const decisionGates = ['disks', 'nova', 'migration'] as const;
+
 /**
  * Returns the hosts whose BMCs are polled: those that a gate against mass evacuations holds, or
  * held until they were proven off, and those on which Consul gives no verdict.
@@ -64,7 +67,10 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		const hasStormReading =
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
-		const needsReading = isHeldByStormGates(state) || hasStormReading;
+		// With `verify`, the alert about a host that waits for an operator's decision has its BMC's answer.
+		const awaitsDecision =
+			fencing.mode === 'verify' && decisionGates.some((gate) => isHeldBy(state, gate));
+		const needsReading = isHeldByStormGates(state) || hasStormReading || awaitsDecision;
 		// Skip a host with a `recover` override if it is declared off, or can be blocked in Ceph. Its
 		// dead BMC would delay every check while a rack is being recovered.
 		const needsNoBmc = world.stored.annotations['said-off'][host] || fencing.block !== undefined;

@@ -9,6 +9,7 @@ import type { FencingMode } from '../../model/settings.ts';
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
 import { wrongBmcOf } from '../host/bmc-trust.ts';
 import { runsCrashKernel } from '../host/crash-kernel.ts';
+import { fencingOf } from '../host/power-off-order.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
 import { hasBlockProof } from './block.ts';
 import { initialFencing, nextFencingStep, powerLossProof, withDeclaredOff } from './fencing.ts';
@@ -40,10 +41,13 @@ const sources: Readonly<Record<Proof, Source>> = {
 	block: hasBlockProof,
 	// Our fencing has read the BMC as off. In fencing mode `power-off`, we have powered the host off
 	// first. The BMC may have been found wrong since those readings.
-	'fencing-round': (facts, { settings: { fencing }, now, stored }) =>
-		fencing.mode !== 'none' &&
-		!wrongBmcOf(facts.host, stored) &&
-		nextFencingStep(facts, facts.incident, fencing, now) === 'proven',
+	'fencing-round': (facts, context) => {
+		const { host, incident } = facts;
+		const { settings, now, stored } = context;
+		if (settings.fencing.mode === 'none' || wrongBmcOf(host, stored)) return false;
+		const fencing = fencingOf(host, settings.fencing, context);
+		return nextFencingStep(facts, incident, fencing, now) === 'proven';
+	},
 };
 
 /** Returns the proof that a failed host has now, or null if it has none. */

@@ -8,17 +8,16 @@ import type { Reading } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import { isPowerOffCommitted } from '../../model/incident.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
+import { mayPowerOff } from '../host/power-off-order.ts';
 
 /**
  * Without a quorum there is no KV, so Masakari could not be notified after the power-off, of this
  * host or of any other. Powering off a server that is already down on the hub loses no voter.
  */
-export function quorumHold(
-	{ host, vector }: HostFacts,
-	{ settings, reads, snapshots, stored }: PlanContext,
-): Cause | null {
-	const { hub, fencing } = settings;
-	if (fencing.mode !== 'power-off') return null;
+export function quorumHold({ host, vector }: HostFacts, context: PlanContext): Cause | null {
+	const { settings, reads, snapshots, stored } = context;
+	const { hub } = settings;
+	if (!mayPowerOff(host, context)) return null;
 	if (!reads[hub]?.ok && snapshots[hub]?.servers.includes(host))
 		return { kind: 'quorum-unknown', network: hub };
 	if (vector[hub] !== 'up') return null;

@@ -33,7 +33,7 @@ export const isRecoverActive = (override: HostOverride | undefined, now: EpochMs
  * own KV key into the incident. It stays valid there, for further attempts, until it expires or
  * Masakari accepts a notification.
  */
-function recoverOf(host: string, { recover, incidents }: Stored): HostOverride | undefined {
+export function recoverOf(host: string, { recover, incidents }: Stored): HostOverride | undefined {
 	const { state, recover: inIncident } = incidents[host]?.value ?? {};
 	const isStillValid = inIncident !== undefined && state !== 'notified';
 	const carriedOver = isStillValid

@@ -14,6 +14,7 @@ import { type Health, isUpNowhere, type Vector } from '../../model/health.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { crashKernelNetwork } from './crash-kernel.ts';
 import { hasMissedHeartbeats, hasRecentHeartbeat } from './heartbeats.ts';
+import { mayPowerOff } from './power-off-order.ts';
 import { reachCheckPasses } from './reach-checks.ts';
 import { hasLongRunWithoutNetwork } from './state.ts';
 
@@ -60,11 +61,11 @@ export function withSignsOfLife(
 	consulVector: Vector,
 	world: World,
 ): Pick<HostFacts, 'vector' | 'upDespiteConsul' | 'onlyKernelOn'> {
-	const { networks, fencing } = world.settings;
+	const { networks } = world.settings;
 	const onlyKernelOn = networksWithOnlyKernel(host, consulVector, world);
 	const ignoresRefusals =
 		crashKernelNetwork(host, world) !== null ||
-		(fencing.mode === 'power-off' && isStuckInKernel({ onlyKernelOn, last }, world));
+		(isStuckInKernel({ onlyKernelOn, last }, world) && mayPowerOff(host, world));
 	const healthOn = (network: string): Health => {
 		const health = consulVector[network] ?? 'unknown';
 		if (health === 'up') return health;

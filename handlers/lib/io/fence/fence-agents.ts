@@ -13,6 +13,7 @@ import {
 	addressOf,
 	type FenceAgent,
 	optionOf,
+	powerOffObstacleOf,
 } from '../../schema/files/fence-options.ts';
 import {
 	allAgentsOf,
@@ -154,5 +155,26 @@ export function openFence(
 		const found = findEntry(host);
 		return typeof found === 'string' ? undefined : idOfEntry(found.entryOfHost);
 	};
-	return powerControl(outletsOf, { clock: systemClock, timeoutMs, entryIdOf, ...options });
+	const powerOffObstacles = (hosts: readonly string[]) => {
+		const obstacles = new Map<string, string>();
+		for (const host of hosts) {
+			const found = findEntry(host);
+			if (found === reasons.noBmcEntry) continue;
+			if (typeof found === 'string') break;
+			const { primary, fallback } = found.entryOfHost;
+			const obstacleOf = (list: readonly FenceAgent[]) =>
+				list.map(powerOffObstacleOf).find(Boolean);
+			// A PDU can cut the power of a host whose BMC may only be read.
+			const obstacle = (fallback.length === 0 || obstacleOf(fallback)) && obstacleOf(primary);
+			if (obstacle) obstacles.set(host, obstacle);
+		}
+		return obstacles;
+	};
+	return powerControl(outletsOf, {
+		clock: systemClock,
+		timeoutMs,
+		entryIdOf,
+		powerOffObstacles,
+		...options,
+	});
 }

@@ -59,12 +59,15 @@ export interface Fence {
 	entryIdOf(host: string): string | undefined;
 	/** Returns those of the hosts for which the fencing file has no entry, or none if it cannot be read. */
 	hostsWithoutEntry(hosts: readonly string[]): readonly string[];
+	/** Returns, by host, why its entry allows only readings. Empty if the fencing file cannot be read. */
+	powerOffObstacles(hosts: readonly string[]): ReadonlyMap<string, string>;
 }
 
 interface Setup {
 	/** Absent in the fencing check, which has to read a wrong BMC to notice its correction. */
 	readonly trust?: BmcTrust | undefined;
 	readonly entryIdOf?: (host: string) => string | undefined;
+	readonly powerOffObstacles?: Fence['powerOffObstacles'];
 	readonly clock: Pick<Clock, 'uptime'>;
 	/** The timeout of one reading. */
 	readonly timeoutMs: number;
@@ -295,6 +298,7 @@ export function powerControl(
 			return second;
 		},
 		entryIdOf: (host) => setup.entryIdOf?.(host),
+		powerOffObstacles: (hosts) => setup.powerOffObstacles?.(hosts) ?? new Map(),
 		hostsWithoutEntry: (hosts) => {
 			const withoutEntry: string[] = [];
 			for (const host of hosts) {

@@ -264,6 +264,14 @@ const isUnprotected = (
 const isStartRecent = ({ list, recovery, now }: Evidence): boolean =>
 	list.back_at === undefined && (recovery !== 'none' || now - list.at < timersMs.stormWindow);
 
+/** Returns the task of an owner's request that would end a running VM, and that its failed host has not carried out. */
+function droppedTaskOf(last: ListedVm, onHost: Vm | undefined, { list }: Evidence) {
+	if (onHost && list.back_at !== undefined) return undefined;
+	const ending: readonly VmCondition[] = ['stopping', 'paused', 'suspended', 'deleted'];
+	const isWaiting = onHost?.task && wasRunning(onHost) && ending.includes(vmConditionOf(onHost));
+	return isWaiting ? onHost.task : last.dropped_task;
+}
+
 /** Returns a VM after a reading. One that the reading does not cover stays as it is. */
 export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: Evidence): ListedVm {
 	const { elsewhere, logs } = evidence.reading;
@@ -295,8 +303,13 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 		evidence.reading.evacuations.some((record) => record.vm === id && hasFailed(record));
 	// Nova still shows the fault of the first attempt for a VM that Masakari has stopped.
 	const fault = !isStoppedByMasakari && faultOf(vm, judgement.state, evidence.reading);
+	const dropped_task = droppedTaskOf(last, onHost, evidence);
+	// Such a VM runs again after its evacuation, so it is read until it has left the host.
+	const mayRunAgain = dropped_task && onHost && task && judgement.state === 'stopped-by-owner';
 	return {
 		...namedVmOf(vm),
+		...(dropped_task && { dropped_task }),
+		...(mayRunAgain && { watched_until: last.watched_until ?? evidence.now }),
 		...(last.was_stopped && (!onHost || isStartRecent(evidence)) && { was_stopped: true }),
 		...(project && { project }),
 		...judgement,

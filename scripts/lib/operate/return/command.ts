@@ -34,7 +34,7 @@ const [retryIntervalMs, timeoutSeconds] = [5000, 600];
 
 const options = {
 	'power-on': {
-		help: 'first switch on hosts that are off, and power-cycle those that are blocked in Ceph',
+		help: 'first switch on hosts that are off, and power-cycle those that hang or are blocked in Ceph',
 	},
 	yes: {
 		help: 'do not ask before a power cycle, or before a boot in a cloud without the section rabbitmq',
@@ -141,13 +141,13 @@ async function askForPowerCycles(all: readonly Progress[], call: Call): Promise<
 	const hosts = all.filter((progress) => isOpen(progress) && progress.consent === 'wanted');
 	if (hosts.length === 0) return;
 	const names = hosts.map(({ host }) => host).join(', ');
-	const question = `Blocked in Ceph, and may still run duplicates of evacuated VMs: ${names}. Power-cycle without a shutdown?`;
+	const question = `Hung or blocked in Ceph, and may still run duplicates of evacuated VMs: ${names}. Power-cycle without a shutdown?`;
 	const hasAgreed = await hasConsent(call, { question, withoutTerminal: 'refuse' });
 	for (const progress of hosts) {
 		if (hasAgreed) progress.consent = 'given';
 		else
 			progress.error = new InputError(
-				`${progress.host} is not returned to service: it is blocked in Ceph, and may still run duplicates of its VMs. Reboot it, or add --yes to have it power-cycled.`,
+				`${progress.host} is not returned to service: it hangs or is blocked in Ceph, and may still run duplicates of its VMs. Reboot it, or add --yes to have it power-cycled.`,
 			);
 	}
 }

@@ -1,13 +1,14 @@
 /**
  * The first part of `hostmonitor return --power-on`: switches on a host that is off, and power-cycles
- * one that is blocked in Ceph, which ends the old copies of its VMs. It stores nothing. Each step
+ * one that hangs or is blocked in Ceph, which ends the old copies of its VMs. It stores nothing. Each step
  * follows from what the BMC, Masakari and Nova show, so another run can go on after an interruption.
  */
 
 import {
+	mayHang,
 	type Obstacle,
 	powerCycleRefusal,
-	powerOffBlockedHost,
+	powerOffForCycle,
 	quorumObstacle,
 	type StartingHosts,
 	switchingRefusal,
@@ -91,7 +92,7 @@ async function isBlockedWithOldCopies(host: string, world: World, operator: Oper
 	return !!evacuations?.ok && countOldCopies(evacuations.value) > 0;
 }
 
-/** Switches the host on if that is needed and safe. With `mayPowerCycle`, a blocked host is switched off first. */
+/** Switches the host on if that is needed and safe. With `mayPowerCycle`, a hung or blocked host is switched off first. */
 export async function takePowerStep(
 	host: string,
 	world: World,
@@ -109,8 +110,9 @@ export async function takePowerStep(
 		readonly starting: StartingHosts;
 	},
 ): Promise<PowerStep> {
-	const { vector, verdict } = evaluateHost(host, world);
-	const needsPowerCycle = await isBlockedWithOldCopies(host, world, operator);
+	const facts = evaluateHost(host, world);
+	const { vector, verdict } = facts;
+	const needsPowerCycle = mayHang(facts) || (await isBlockedWithOldCopies(host, world, operator));
 	if (verdict === 'none' && !needsPowerCycle) return { kind: 'needless' };
 	const refusal = switchingRefusal(host, world) ?? lostEvacuationRefusal(host, world);
 	if (refusal !== null) return refuse(refusal);
@@ -154,7 +156,7 @@ export async function takePowerStep(
 		if (isDryRun) return { kind: 'needs-consent' };
 		if (!mayPowerCycle) return { kind: 'needs-consent' };
 		starting.set(host, 'going-off');
-		const off = await powerOffBlockedHost(host, world, operator);
+		const off = await powerOffForCycle(host, world, operator);
 		if (!off.ok) return wait(`its power-off has failed (${off.error}).`);
 	}
 	if (isDryRun) return { kind: 'switched' };

@@ -15,7 +15,7 @@ const stepTexts: Readonly<Record<PowerStep['kind'], string>> = {
 	switched: 'would be switched on.',
 	'is-on': 'has power, so the command would wait for its boot.',
 	'outlet-is-on': 'has power at its outlet, so the command would wait for its BMC.',
-	'needs-consent': 'is blocked in Ceph, and would be power-cycled without a shutdown.',
+	'needs-consent': 'hangs or is blocked in Ceph, and would be power-cycled without a shutdown.',
 	'keeps-queue': 'would be switched on only if you agree:',
 	wait: 'would have to wait:',
 	refuse: 'would be refused:',

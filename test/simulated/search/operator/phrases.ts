@@ -76,6 +76,10 @@ const wait: Action = ({ world }) => world.sleep(300);
 const phrases: readonly (readonly [RegExp, Action])[] = [
 	// Conditions
 	[
+		/only if (?:they do not work|the network cannot be repaired|[^.]*? back soon)[^.]*?, run: hostmonitor (recover [^"]*--power-off [^"]*"TEXT"(?: --yes)?)/,
+		orderPowerOff,
+	],
+	[
 		/only if the network cannot be repaired[^.]*?, run: hostmonitor (recover) ((?:n\d\d ?)+?)( --.*?"TEXT"(?: --yes)?)/,
 		recoverIfStillCutOff,
 	],
@@ -119,7 +123,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/repair (that|its) link[,.] or power it off/, repairsOrPowersOff(...linkFaults)],
 	[/power off ((?:n\d\d, )+)or evacuated VMs/, powerOff],
 	[/make sure that \S+ is off|power (?:it|n\d\d) off|cut its power/, powerOff],
-	[/repair n\d\d, to keep the data/, (task) => repairHosts(task).then(() => {})],
+	[/repair n\d\d, to keep local data/, (task) => repairHosts(task).then(() => {})],
 	[/try to start \S+|try a power-on by BMC|start it first/, tryToStart],
 	[
 		/make sure that each evacuated host is off before you repair its links/,
@@ -153,7 +157,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/reset the BMC/, repairs('bmc-stuck')],
 	[/correct (that|the entry|its entry in fencing\.yaml) on every controller/, repairs('bmcs-swap')],
 	[/check the BMC/, repairs(...bmcFaults)],
-	[/check its VMs' disks for damage|check that its VMs work/, () => {}],
+	[/check its VMs\b(?:' disks for damage)?|check that its VMs work/, () => {}],
 
 	// Networks
 	[/(check|repair) its (link|networks)|check its cable/, repairsOnHosts(...linkFaults)],
@@ -318,6 +322,22 @@ async function recoverIfStillDown({ world, hostsWithoutNews, run }: Task, line =
 	await world.sleep(240);
 	const down = hostsWithoutNews().filter((host) => !world.nova.canWrite(host));
 	if (down.length > 0) await run(line.replace(/(n\d\d )+/, `${down.join(' ')} `));
+}
+
+/** Runs the command as it is printed, if its hosts stay down. Some operators shut a reachable host down instead. */
+async function orderPowerOff({ world, text, hostsWithoutNews, run }: Task, line = '') {
+	const hosts: string[] = line.match(/n\d\d/g) ?? [];
+	const isAwaited = text.includes('Not evacuating until it is off');
+	if (!isAwaited) await world.sleep(240);
+	const down = hostsWithoutNews().filter(
+		(host) => hosts.includes(host) && !world.nova.canWrite(host),
+	);
+	const canLogIn = (host: string) =>
+		isRunning(world, host) && !world.cloud.networks.on('management').isCut(host);
+	if (isAwaited && down.every(canLogIn) && world.cloud.randomOf('operator').chance(0.3))
+		for (const host of down) world.shutDown(host, 'off');
+	// The condition is about each host in the command, so one that is back is left out.
+	else if (down.length > 0) await run(line.replace(/(n\d\d )+/, `${down.join(' ')} `));
 }
 
 async function recoverIfStillCutOff(task: Task, ...command: string[]) {

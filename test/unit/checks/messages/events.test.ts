@@ -49,7 +49,7 @@ test("a recovery's event has the failure, the power-off, the VMs and the next st
 	const { text, fix } = eventOf('host-recovered', { ...recovered, fencing: provenOff });
 	assert.equal(
 		text,
-		'n1 failed, and has been evacuated: 14 of 14 VMs are ACTIVE in Nova. Consul lost n1 at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor sent it a power-off, and its BMC or PDU confirmed that it is off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: before it boots, delete its queue in RabbitMQ: see docs/openstack-settings.md#delete-a-queue-by-hand. Once it is repaired, run: hostmonitor return n1 --power-on',
+		'n1 failed, and has been evacuated: 14 VMs are ACTIVE in Nova. Consul lost n1 at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor sent it a power-off, and its BMC or PDU confirmed that it is off. It was evacuated 3 min 20 s after the failure. It gets no VMs until it is returned to service. Next: before it boots, delete its queue in RabbitMQ: see docs/openstack-settings.md#delete-a-queue-by-hand. Once it is repaired, run: hostmonitor return n1 --power-on',
 	);
 	assert.equal(fix, 'hostmonitor return n1 --power-on');
 });

@@ -15,6 +15,7 @@ import {
 	notificationRowOf,
 	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
 	powerOffFencing,
 	readingOf,
@@ -82,6 +83,15 @@ const rows: readonly (readonly [situation: string, WorldSpec, Hold | null])[] = 
 	],
 	['it is one of three live servers', withLiveVoters('c1', 'n1', 'n2'), null],
 	['it is one of two live servers', withLiveVoters('c1', 'n1'), { gate: 'quorum', ...needed }],
+	[
+		'it is one of two live servers, and with verify an operator has ordered its power-off',
+		{
+			...withLiveVoters('c1', 'n1'),
+			settings: { fencing: { ...powerOffFencing, mode: 'verify' } },
+			kv: { recover: { n1: { ...overrideOf(600), power_off: { outages: {} } } } },
+		},
+		{ gate: 'quorum', ...needed },
+	],
 	['it is a server that may still vote', withLiveVoters('c1'), { gate: 'quorum', ...needed }],
 	[
 		'it is one of three live servers, and another is being powered off',

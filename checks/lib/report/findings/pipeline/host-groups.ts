@@ -26,7 +26,13 @@ import { problemKey } from '../findings.ts';
 import { flappingFindingOr } from '../hosts/flapping.ts';
 import { holdEndsOf, withHoldEnd } from '../hosts/hold-ends.ts';
 import { isLinkFinding, linkGroupFinding } from '../hosts/link-findings.ts';
-import { affectedVms, cloudSituation, isDownOnlyInConsul } from '../situation.ts';
+import {
+	affectedVms,
+	bmcSituationOf,
+	cloudSituation,
+	hasOnlyVolumes,
+	isDownOnlyInConsul,
+} from '../situation.ts';
 import { isAboutUnrecoveredHost } from './pipeline-findings.ts';
 
 /** The findings of the hosts of one group, or the one finding of a host that is in none. */
@@ -182,6 +188,21 @@ function affectedVmsOf(members: Members, plan: Plan) {
 	return counts.every((count) => count === 'planned') ? ('planned' as const) : null;
 }
 
+/** Returns what decides the options of one `recover` for all of these hosts. */
+function recoverFactsOf(members: Members, plan: Plan) {
+	const hosts = members.flatMap(({ host }) => host ?? []);
+	const bmcs = hosts.map((host) => bmcSituationOf(host, plan));
+	const mayLoseDisks = members
+		.flatMap(holdsOf)
+		.some(({ kind }) => kind === 'local-disks' || kind === 'disks-unknown');
+	return {
+		needsIsOff: !!cloudSituation(plan).onlyVerifies && bmcs.some(({ needsIsOff }) => needsIsOff),
+		offersPowerOff: bmcs.every(({ offersPowerOff }) => offersPowerOff),
+		hasOnlyVolumes: hosts.every((host) => hasOnlyVolumes(host, plan.world)),
+		...(mayLoseDisks && { local_disks: [] }),
+	};
+}
+
 /**
  * Returns the one finding of a group. It has the code, the level and the facts of the group's worst
  * host, and no `host`. A single finding is returned as it is.
@@ -222,15 +243,18 @@ export function groupFinding(members: Members, plan: Plan): Finding {
 		),
 		sendsHeartbeats,
 	};
+	const atRisk = members.flatMap(({ why }) =>
+		'local_disks' in why && why.local_disks?.length ? why : [],
+	);
 	const wording = isStorm
-		? withHoldEndOutlook(stormWording(group, worst, readings, situation), holdEnds)
+		? withHoldEndOutlook(
+				stormWording(group, worst, readings, { ...situation, ...recoverFactsOf(members, plan) }),
+				holdEnds,
+			)
 		: sameFindingWording(group, worst, situation);
 	// Of any other group, `worst` need not be among the hosts whose fencing is announced.
 	const isAnnounced = holdEnds.some(({ announced }) => announced);
 	const { outlook } = isAnnounced ? withHoldEndOutlook(wording, holdEnds) : wording;
-	const atRisk = members.flatMap(({ why }) =>
-		'local_disks' in why && why.local_disks?.length ? why : [],
-	);
 	const evidence = sentences(
 		wording.evidence,
 		atRisk.length > 0 && `On all these hosts, ${localDisksText(...atRisk)}`,

@@ -1,0 +1,22 @@
+/** The gate `leaving` takes a clean shutdown for planned work (I4). This file has its exception. */
+
+import { verdictIfUp } from '../../model/matrix.ts';
+import type { HostFacts, World } from '../../model/world.ts';
+import { gracePeriodMs } from '../host/outage.ts';
+import { graceStartOf, isHeldBy } from '../host/state.ts';
+
+/**
+ * Whether the host had failed before its agents left, as when an operator shuts down a host that has lost its
+ * storage. The networks that it has not left must make it fail by themselves. An ordinary shutdown can also
+ * lose an agent before the others leave, so the failure must have lasted for its grace period by then.
+ */
+export function hadFailedBeforeShutdown(
+	{ vector, left, incident, last }: HostFacts,
+	{ settings, uptime }: World,
+): boolean {
+	if (verdictIfUp(settings.matrix, vector, left) !== 'recovery') return false;
+	if (incident && left.every((network) => incident.vector[network] === 'up')) return true;
+	// Once the gate has held the host, it goes on doing so, however old the failure becomes.
+	const failedMs = (uptime - (graceStartOf(last) ?? uptime)) * 1000;
+	return !isHeldBy(last, 'leaving') && failedMs >= gracePeriodMs(vector, settings);
+}

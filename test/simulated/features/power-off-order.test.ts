@@ -1,0 +1,205 @@
+/** On the simulator, with the default fencing: from a page to running VMs with one command (I27). */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { history } from '#cli/operate/history.ts';
+import { pause } from '#cli/operate/overrides/pause.ts';
+import { recover } from '#cli/operate/recover.ts';
+import { returnHost } from '#cli/operate/return/command.ts';
+import type { Cloud } from '#cli/simulator/cloud.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
+import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
+import { startCloud } from './operated-cloud.ts';
+
+type Story = Awaited<ReturnType<typeof startCloud>>;
+
+const order = 'n01 --power-off --reason paged';
+
+const loseStorage = ({ networks }: Cloud) => networks.cut('n01', 20, Infinity, ['storage']);
+
+async function afterPage(fail: (cloud: Cloud) => unknown, variant = {}) {
+	const otherSettings = { fencing: undefined, vm_disks: undefined };
+	const story = await startCloud({ otherSettings, ...variant });
+	fail(story.cloud);
+	await story.until(() => pageOf(story));
+	return story;
+}
+
+const hang = (cloud: Cloud) => cloud.machine('n01').fail('hung', 20);
+const pageOf = ({ pages }: Story) => pages().findLast(({ text }) => text.includes('n01'));
+const haveMoved = ({ own }: Story) =>
+	own.every(({ host, status }) => host !== 'n01' && status === 'ACTIVE');
+const poweredOff = ({ cloud }: Story) => [...cloud.power.poweredOff];
+
+function loseKeys({ cloud: { kv } }: Story, prefix: string) {
+	const lost = kv.readAll().entries.filter(({ Key }) => Key.startsWith(prefix));
+	assert.ok(lost.length > 0);
+	for (const { Key, ModifyIndex } of lost) kv.deleteCas(Key, ModifyIndex);
+}
+
+async function followPage(story: Story) {
+	const next = pageOf(story)?.parts?.next ?? '';
+	const [, args = ''] = /run: hostmonitor recover (.*)/.exec(next) ?? [];
+	const { ok, text } = await story.run(recover, args.replaceAll('"', ''));
+	assert.ok(ok, text);
+}
+
+for (const [how, fail] of [
+	['hangs', hang],
+	['loses its storage', loseStorage],
+] as const)
+	test(`the command in the only page of a host that ${how} brings its VMs back (I27)`, async () => {
+		const story = await afterPage(fail);
+		const { text = '' } = pageOf(story) ?? {};
+		assert.match(text, /BMC reports power on.*stay off.*recover n01 --power-off/);
+		assert.doesNotMatch(text, /--is-off|local disks/);
+		await followPage(story);
+		await story.until(() => haveMoved(story));
+		assert.deepEqual([poweredOff(story), story.pages().length], [['n01'], 1]);
+		assert.match((await story.run(history, 'n01')).text, /powered off by order of \S+@\S+/);
+	});
+
+test('a recover without --power-off cuts no power (I27)', async () => {
+	const story = await afterPage(hang);
+	assert.ok((await story.run(recover, 'n01 --reason paged')).ok);
+	await story.wait(300);
+	assert.deepEqual([poweredOff(story), story.cloud.masakari.rows], [[], []]);
+});
+
+test('an order to power one host off covers no other host (I27)', async () => {
+	const story = await afterPage((cloud) => [hang(cloud), cloud.machine('n02').fail('hung', 20)]);
+	await story.run(recover, `${order} --yes`);
+	await story.run(recover, 'n02 --reason paged --yes');
+	await story.wait(300);
+	assert.deepEqual(poweredOff(story), ['n01']);
+});
+
+test('an order to power a host off does not cover its next outage (I27)', async () => {
+	const story = await afterPage(hang);
+	const { cloud, run, wait } = story;
+	await run(pause, '--for 5m --reason work');
+	await run(recover, order);
+	Object.assign(cloud.machine('n01'), { bootSeconds: 30 }).enter('booting');
+	await wait(330);
+	cloud.machine('n01').enter('hung');
+	await wait(30);
+	// Only the controllers' views record that the host has been back.
+	loseKeys(story, 'controllers/');
+	await wait(400);
+	assert.deepEqual(poweredOff(story), []);
+});
+
+test('an order that KV has lost cuts no power (I27)', async () => {
+	const story = await afterPage(hang);
+	await story.run(pause, '--for 1m --reason work');
+	await story.run(recover, order);
+	loseKeys(story, 'recover/');
+	await story.wait(400);
+	assert.deepEqual(poweredOff(story), []);
+});
+
+test('an order keeps its host off during an evacuation that outlasts the recover (I27)', async () => {
+	const story = await afterPage(hang);
+	const { cloud, run, wait, until } = story;
+	cloud.engine.waitSeconds = 1400;
+	await run(recover, order);
+	await wait(1000);
+	Object.assign(cloud.machine('n01'), { bootSeconds: 30 }).enter('booting');
+	await wait(180);
+	assert.equal(cloud.machine('n01').state, 'off');
+	await until(() => haveMoved(story));
+});
+
+test('--power-off is refused without fencing, and for a login that may only read', async () => {
+	const unfenced = await startCloud({ fencing: 'none' });
+	assert.match((await unfenced.run(recover, order)).text, /cannot work with fencing.mode: none/);
+	const story = await afterPage((cloud) => {
+		cloud.power.powerOffObstacle = 'the option privlvl does not allow switching the power';
+		hang(cloud);
+	});
+	const { ok, text } = await story.run(recover, order);
+	assert.match(text, /cannot power n01 off: the option privlvl.*--is-off/);
+	assert.ok(!ok);
+});
+
+test('a BMC that answers only at times causes one further page, which has --is-off', async () => {
+	const story = await afterPage(hang);
+	const { power } = story.cloud;
+	for (const answer of ['nothing', 'on', 'nothing', 'on', 'nothing', 'on']) {
+		Object.assign(power, { bmcReading: (host: string) => (host === 'n01' ? answer : 'on') });
+		await story.wait(400);
+	}
+	const options = story.pages().map(({ parts }) => /--\w+-off/.exec(parts?.next ?? '')?.[0]);
+	assert.deepEqual(options, ['--power-off', '--is-off']);
+});
+
+function withLocalDisks({ nova }: Cloud) {
+	for (const vm of nova.vms) vm.hasLocalDisk = true;
+}
+
+test("the page of a host that is held for its disks has its BMC's answer", async () => {
+	const story = await afterPage((cloud) => [
+		withLocalDisks(cloud),
+		cloud.machine('n01').fail('off', 20),
+	]);
+	assert.match(pageOf(story)?.text ?? '', /Its BMC reports power off.*--power-off .* --yes/);
+	await followPage(story);
+	await story.until(() => haveMoved(story));
+});
+
+test('the page of six hosts with local disks names their VMs, and its command works as printed', async () => {
+	const hosts = ['n01', 'n02', 'n03', 'n04', 'n05', 'n06'];
+	const failAll = (cloud: Cloud) => {
+		withLocalDisks(cloud);
+		for (const host of hosts) cloud.machine(host).fail('hung', 20);
+	};
+	const story = await afterPage(failAll, { hostCount: 14 });
+	assert.match(pageOf(story)?.text ?? '', /may have local disks: vm/);
+	await followPage(story);
+	await story.until(() => haveMoved(story) && poweredOff(story).length === hosts.length);
+});
+
+test('a host that is shut down after it has lost its storage is evacuated (I4)', async () => {
+	const story = await afterPage(loseStorage);
+	story.cloud.machine('n01').shutDown('off');
+	await story.wait(420);
+	assert.deepEqual([haveMoved(story), poweredOff(story), story.pages().length], [true, [], 1]);
+});
+
+test('a host that loses its storage only as it shuts down stays planned work (I4)', async () => {
+	const { cloud, wait } = await startCloud();
+	loseStorage(cloud);
+	await wait(30);
+	cloud.machine('n01').shutDown('off');
+	await wait(900);
+	assert.deepEqual(cloud.masakari.rows, []);
+});
+
+test('return --power-on resets an evacuated host that still hangs, but only with consent', async () => {
+	const story = await startCloud({ fencing: 'none' });
+	const { cloud, run, until, wait } = story;
+	hang(cloud);
+	await until(() => haveMoved(story));
+	await wait(200);
+	const { fencing } = (await loadConfigFor({ fencing: 'verify', features: [] })).settings;
+	for (const one of cloud.controllers) one.settings = { ...one.settings, fencing };
+	assert.match((await run(returnHost, 'n01 --power-on')).text, /it hangs.*add --yes/);
+	assert.equal(cloud.machine('n01').state, 'hung');
+	const { ok, text } = await run(returnHost, 'n01 --power-on --yes');
+	assert.ok(ok && cloud.nova.isSchedulable('n01'), text);
+});
+
+test("the event of an evacuation names the VMs whose owners' requests it has undone", async () => {
+	const story = await startCloud({ vmCount: 3 });
+	const { cloud, own, events, wait, until } = story;
+	const [deleted = assert.fail(), stopped = assert.fail()] = own;
+	hang(cloud);
+	await wait(25);
+	requestOnVm(cloud.nova, deleted, 'delete', 'owner');
+	requestOnVm(cloud.nova, stopped, 'stop', 'owner');
+	const news = () => events.find(({ kind }) => kind === 'host-recovered')?.text;
+	await until(news);
+	assert.match(news() ?? '', new RegExp(`Their deletion was lost[^.]*: ${deleted.name}\\.`));
+	assert.match(news() ?? '', new RegExp(`Their stop was lost[^.]*: ${stopped.name}\\.`));
+	assert.match(news() ?? '', /evacuated: 3 VMs are ACTIVE/);
+});
