@@ -51,7 +51,7 @@ test('three hosts are patched with drain and maintenance --clear, no VM moves tw
 	for (const one of labs) await one.setRoom(['s1']);
 	assert.ok((await run('drain', ...sources, '--reason', 'kernel update', '--yes')).ok);
 	assert.deepEqual((await readGuests()).sort(), ['', ...Array(8).fill('s1')]);
-	assert.match((await run('hosts')).text, /^n2 .* \d +disabled /m);
+	assert.match((await run('hosts')).text, /^n2 .* 0 +disabled .*^s1 .* 8 +enabled /ms);
 
 	await Promise.all(labs.map(reboot));
 	await lab.until(

@@ -126,28 +126,17 @@ function listMigrations({ nova, query }: NovaRequest): ApiResponse {
 function listHypervisors(request: NovaRequest): ApiResponse {
 	const { nova, query } = request;
 	const pattern = query.get('hypervisor_hostname_pattern');
-	if (pattern === null) {
-		const counts = Map.groupBy(
-			nova.servers.filter(({ status }) => status !== 'DELETED'),
-			hostOf,
-		);
-		const all = nova.services.map((service) => ({
-			...hypervisorFields(service),
-			running_vms: counts.get(service.host)?.length ?? 0,
-		}));
-		return page(request, 'hypervisors', all);
-	}
-	const found = nova.services.filter(({ host }) => host.includes(pattern));
-	if (found.length === 0)
+	const found = nova.services.filter(({ host }) => host.includes(pattern ?? ''));
+	if (pattern !== null && found.length === 0)
 		return refusal(404, `No hypervisor matching '${pattern}' could be found.`);
 	const hypervisors = found.map((service) => {
+		if (query.get('with_servers') !== 'true') return hypervisorFields(service);
 		const servers = nova.servers
 			.filter((server) => hostOf(server) === service.host && server.status !== 'DELETED')
 			.map(({ id, name }) => ({ uuid: id, name }));
-		const hasServers = query.get('with_servers') === 'true' && servers.length > 0;
-		return { ...hypervisorFields(service), ...(hasServers && { servers }) };
+		return { ...hypervisorFields(service), ...(servers.length > 0 && { servers }) };
 	});
-	return { json: { hypervisors } };
+	return pattern === null ? page(request, 'hypervisors', hypervisors) : { json: { hypervisors } };
 }
 
 function listAggregates({ nova: { aggregates } }: NovaRequest): ApiResponse {
