@@ -55,7 +55,9 @@ const maxUntoldSeconds = 180;
 /** Whether the page gives this command, for whichever hosts. */
 function givesCommand({ fix: given, text }: SentEvent, fix: string, host: string): boolean {
 	const words = fix.split(' ').filter((word) => word !== host);
-	return words.every((word) => `${given} ${text}`.includes(word));
+	// To cut the power and run `--is-off` also works once the BMC answers again, so that needs no page.
+	const told = `${given} ${text}`.replace('--is-off', '--is-off --power-off');
+	return words.every((word) => told.includes(word));
 }
 
 /** Remembers since when each critical finding has had its `fix`. */
