@@ -96,7 +96,10 @@ export async function startFencingRound(
 	};
 	const { committed, round } = await commitRound(host);
 	if ('failure' in committed) return notStartedResult(committed.failure);
-	const others = await Promise.all((alongWith ?? []).map(commitRound));
+	// The lists of VMs and the migrations were read anew only for the hosts of the first plan.
+	const planned = new Set(step.alongWith?.map((other) => other.host));
+	const confirmed = (alongWith ?? []).filter((other) => planned.has(other.host));
+	const others = await Promise.all(confirmed.map(commitRound));
 	// One of the other hosts whose commit has failed is left out, and the rest are still fenced.
 	const rounds = others.flatMap((other) => ('failure' in other.committed ? [] : [other.round]));
 	const job: FenceJob = {
