@@ -26,8 +26,12 @@ const cacheFile = cacheDirectory && join(cacheDirectory, `${basename(codeFile)}.
 /** The cache holds code that runs with this user's rights, so nobody else may be able to write it. */
 const isOwn = ({ uid, mode }: fs.Stats) => uid === process.geteuid?.() && (mode & 0o022) === 0;
 
+/** A command follows no link, which the owner of another `HOME` could point at a directory of root's. */
+const statOfDirectory = CACHE_DIRECTORY ? fs.statSync : fs.lstatSync;
+
 function readCompiled(path: string): Buffer | undefined {
 	try {
+		if (!isOwn(statOfDirectory(dirname(path)))) return undefined;
 		const file = fs.openSync(
 			path,
 			fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK,
@@ -45,7 +49,7 @@ function readCompiled(path: string): Buffer | undefined {
 /** Creates a directory only inside one of this user's own. `sudo` may have kept another user's `HOME`. */
 function isOwnDirectory(path: string): boolean {
 	if (!fs.existsSync(path) && isOwnDirectory(dirname(path))) fs.mkdirSync(path, 0o700);
-	return isOwn(fs.statSync(path));
+	return isOwn(statOfDirectory(path));
 }
 
 const cachedData = cacheFile ? readCompiled(cacheFile) : undefined;
