@@ -63,10 +63,9 @@ test('a rack that is dark with its PDU gets no announcement, and its all-clear s
 	await until(() => events.some(({ group }) => group?.ends));
 	assert.deepEqual(
 		events.map(({ level, step, announced }) => announced ?? step ?? level),
-		// The first page comes before the BMCs have failed to answer.
-		['recover', 'recover-if-seen-off', 'info'],
+		['recover-if-seen-off', 'info'],
 	);
-	assert.match(events[2]?.text ?? '', /no VM is down.* hostmonitor has started 4 VMs/);
+	assert.match(events[1]?.text ?? '', /no VM is down.* hostmonitor has started 4 VMs/);
 });
 
 test('two alerts about one outage share their all-clear', async () => {
