@@ -10,6 +10,7 @@ import { hosts as listHosts } from '#cli/operate/hosts.ts';
 import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { returnHost } from '#cli/operate/return/command.ts';
 import { migrateLive } from '#cli/simulator/live-migration.ts';
+import { migrateCold } from '#cli/simulator/resize.ts';
 import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
 import { annotationKey } from '#core/schema/kv/stored-keys.ts';
 import { cloudOf, host as hostWithRoom, vm as vmOfSize } from '#test/support/memory/capacity.ts';
@@ -387,6 +388,25 @@ test('--move-back leaves a VM that anybody has moved since, and one that left lo
 	const { ok, text } = await clear('n01 --move-back');
 	assert.match(text, /has been moved since/);
 	assert.deepEqual([ok, places()], [true, ['n02', drainedTo, 'n01']]);
+});
+
+test('--move-back leaves the VMs that a host has only held during the patching of another', async () => {
+	const { drain, clear, first, places } = await open();
+	await drain();
+	const helper = first.host;
+	await clear('n01 --move-back');
+	await drain(helper);
+	await clear(`${helper} --move-back`);
+	assert.deepEqual(places(), ['n01', 'n01', 'n01']);
+});
+
+test('a host gets no maintenance while the revert of a resize could bring a VM back to it', async () => {
+	const { drain, nova, first, wait, isInMaintenance } = await open();
+	migrateCold(nova, first, 'n02', 5);
+	await wait(120);
+	const { ok, text } = await drain();
+	assert.match(text, /returns if its resize is reverted/);
+	assert.deepEqual([ok, isInMaintenance()], [false, false]);
 });
 
 test('--move-back outlasts the minute in which the scheduler still refuses a host that was enabled', async () => {

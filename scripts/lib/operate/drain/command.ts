@@ -23,7 +23,7 @@ import {
 	parseRequiredReason,
 } from '../../cli/override-arguments.ts';
 import { hasMovableStatus, isMigratingLive, isMovable, smallestFirst } from './decide/moves.ts';
-import { schedulingObstaclesOf, sourceObstacleOf } from './decide/obstacles.ts';
+import { type ComputeHosts, schedulingObstaclesOf, sourceObstacleOf } from './decide/obstacles.ts';
 import { emptyHost } from './empty-host.ts';
 import {
 	endOfRun,
@@ -65,6 +65,19 @@ function forecastOf(names: readonly string[], reading: CapacityReading | null | 
 	return { lines: [text], stranded };
 }
 
+/** Returns the hosts with their services in Nova. Throws if any of them must not be drained. */
+function sourcesAmong(all: ComputeHosts, hosts: readonly string[]) {
+	const obstacles = [
+		...hosts.flatMap((host) => sourceObstacleOf(host, all) ?? []),
+		...schedulingObstaclesOf(hosts, all),
+	];
+	if (obstacles.length > 0) throw new InputError([...obstacles, 'Nothing was changed.'].join('\n'));
+	return hosts.flatMap((host) => {
+		const found = all.byHost.get(host);
+		return found ? { ...found, host, name: found.service.host } : [];
+	});
+}
+
 const options = {
 	reason: reasonOption,
 	for: {
@@ -88,16 +101,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const { nova, print } = migrator;
 	const all = await readComputeHosts(operator, nova);
 	const hosts = resolveHosts(typed, knownHosts(all.world));
-	const obstacles = [
-		...hosts.flatMap((host) => sourceObstacleOf(host, all) ?? []),
-		...schedulingObstaclesOf(hosts, all),
-	];
-	if (obstacles.length > 0) throw new InputError([...obstacles, 'Nothing was changed.'].join('\n'));
-
-	const sources = hosts.flatMap((host) => {
-		const found = all.byHost.get(host);
-		return found ? { ...found, host, name: found.service.host } : [];
-	});
+	const sources = sourcesAmong(all, hosts);
 	const plans = await mapWithLimit(sources, maxParallelRequests, async ({ host, name, report }) => [
 		...planLines(host, answerOf(await readAllVms(name, nova))),
 		...(report.facts.maintenance
@@ -120,9 +124,11 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const question = `Drain ${countText(hosts.length, 'host')}?`;
 	await requireConsent(call, { question, isGiven: values.yes, refusal });
 
+	// While the question was open, a host may have failed, or a colleague may have disabled it.
+	const confirmed = sourcesAmong(await readComputeHosts(operator, nova), hosts);
 	// All hosts are disabled before any VM moves, so that none gets the VMs of another.
 	const reason = drainReasonOf(operatorUserName(call.env), why);
-	for (const { host, service } of sources.filter((one) => one.service.isEnabled)) {
+	for (const { host, service } of confirmed.filter((one) => one.service.isEnabled)) {
 		answerOf(await nova.disable(service, reason));
 		print(`${host}: disabled in Nova`);
 	}

@@ -11,7 +11,13 @@ import { ownersFor } from '../../cli/maintenance-owners.ts';
 import { maintenanceKey, writePauseOrMaintenance } from '../../cli/operator.ts';
 import { createOverride } from '../../cli/override-arguments.ts';
 import { untilText } from '../../cli/tables.ts';
-import { isMovable, isOpenRecord, isStopped, smallestFirst } from './decide/moves.ts';
+import {
+	isMovable,
+	isOpenRecord,
+	isStopped,
+	isUnconfirmedResize,
+	smallestFirst,
+} from './decide/moves.ts';
 import { type ComputeHosts, schedulingObstaclesOf, sourceObstacleOf } from './decide/obstacles.ts';
 import {
 	awaitMigrationsFrom,
@@ -63,12 +69,18 @@ async function migrateAll(source: Source, order: Order, migrator: Migrator) {
 	}
 }
 
-/** Returns the VMs that Nova had begun to move to the host before it was disabled. */
+/**
+ * Returns the VMs that Nova had begun to move to the host before it was disabled, and those whose owner can
+ * still revert a resize, which would start them on this host again.
+ */
 async function readArrivingVms({ name }: Source, { nova }: Migrator): Promise<Vm[]> {
 	const records = answerOf(await nova.readMigrations({ host: name }));
-	const open = records.filter((record) => record.to === name && isOpenRecord(record));
+	const open = records.filter((record) =>
+		record.to === name ? isOpenRecord(record) : isUnconfirmedResize(record),
+	);
 	const vms = await Promise.all(open.map(async ({ vm }) => answerOf(await nova.readVm(vm))));
-	return vms.flatMap((vm) => (vm && (vm.task || vm.host === name) && !isStopped(vm) ? vm : []));
+	const mayArrive = (vm: Vm) => vm.task || vm.host === name || vm.status === 'VERIFY_RESIZE';
+	return vms.flatMap((vm) => (vm && mayArrive(vm) && !isStopped(vm) ? vm : []));
 }
 
 async function beginMaintenance({ host }: Source, order: Order, migrator: Migrator) {
@@ -105,7 +117,11 @@ export async function emptyHost(source: Source, order: Order, migrator: Migrator
 	const running = answerOf(await readAllVms(source.name, nova)).filter((vm) => !isStopped(vm));
 	const [late] = [...arriving, ...running];
 	if (late) {
-		print(`${source.host}: ${vmText(late)} is arriving or starting. Run this command again.`);
+		const why =
+			late.status === 'VERIFY_RESIZE'
+				? 'returns if its resize is reverted. Have that confirmed, and run'
+				: 'is arriving or starting. Run';
+		print(`${source.host}: ${vmText(late)} ${why} this command again.`);
 		return false;
 	}
 	await beginMaintenance(source, order, migrator);

@@ -6,7 +6,12 @@ import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import type { Result } from '../../cli/command.ts';
 import type { Option } from '../../cli/options.ts';
 import { plainText } from '../../cli/output.ts';
-import { lastDeparturesFrom, smallestFirst, wasMovedSince } from './decide/moves.ts';
+import {
+	isBackAtOrigin,
+	lastDeparturesFrom,
+	smallestFirst,
+	wasMovedSince,
+} from './decide/moves.ts';
 import { type ComputeHosts, destinationObstacleOf, sourceObstacleOf } from './decide/obstacles.ts';
 import {
 	endOfRun,
@@ -41,7 +46,8 @@ async function readFormerVms(name: string, { nova }: Migrator) {
 		const vm = answerOf(await nova.readVm(departure.vm));
 		if (!vm || vm.host === name) return;
 		const records = answerOf(await nova.readMigrations({ instance_uuid: vm.id }));
-		(wasMovedSince(departure, vm, records) ? movedSince : due).push(vm);
+		if (wasMovedSince(departure, vm, records)) movedSince.push(vm);
+		else if (!isBackAtOrigin(vm, records)) due.push(vm);
 	});
 	return { due: smallestFirst(due), movedSince };
 }
@@ -60,6 +66,14 @@ export async function moveBack(
 	const all = await readComputeHosts(operator, nova);
 	const hostsByName = new Map([...all.byHost].map(([host, { service }]) => [service.host, host]));
 	const traitEnd = clock.uptime() + traitSeconds;
+	// Two hosts may want VMs back from the same source, which sends one at a time.
+	const lastMoves = new Map<string, Promise<unknown>>();
+	const migrateInTurn = (move: Move) => {
+		const earlier = Promise.allSettled([lastMoves.get(move.source.name)]);
+		const outcome = earlier.then(() => migrate(move, migrator));
+		lastMoves.set(move.source.name, outcome);
+		return outcome;
+	};
 	const count = { due: 0, back: 0, unfitHosts: 0 };
 
 	await forEachHost(hosts, migrator, async (host) => {
@@ -82,10 +96,10 @@ export async function moveBack(
 			const obstacleIn = (now: ComputeHosts) =>
 				destinationObstacleOf(host, now) ?? sourceObstacleOf(source.host, now);
 			const move: Move = { vm, source, to, obstacleIn };
-			let outcome = await migrate(move, migrator);
+			let outcome = await migrateInTurn(move);
 			while (outcome?.kind === 'refused' && mayHaveTrait && clock.uptime() < traitEnd) {
 				await clock.sleep(retryMs, call.signal);
-				outcome = await migrate(move, migrator);
+				outcome = await migrateInTurn(move);
 			}
 			if (!outcome) return;
 			if (outcome.kind === 'moved' && outcome.to === to) {

@@ -25,6 +25,11 @@ const hasSucceeded = ({ status }: Migration) =>
 export const isOpenRecord = (record: Migration): boolean =>
 	!hasFailed(record) && !hasSucceeded(record);
 
+/** Until its owner confirms a resize or a cold migration, the source keeps the VM's files for a revert. */
+export const isUnconfirmedResize = (record: Migration): boolean =>
+	(record.type === 'resize' || record.type === 'migration') &&
+	(record.status === 'finished' || isOpenRecord(record));
+
 /**
  * - `contradictory`: the VM and its record disagree. Nova stores them one after the other, so that is normal
  *   for a moment. If it lasts, the migration is `unsafe`.
@@ -48,6 +53,14 @@ export function migrationStateOf(
 /** A drain may be repeated on the next day, and a VM that Masakari has left may be evacuated as late. */
 const maxGapMs = 24 * 3_600_000;
 
+/** Returns the newest records, up to the first long gap between two. `records` are newest first. */
+function lastSeriesOf(records: readonly Migration[]): readonly Migration[] {
+	const gapAt = records.findIndex(
+		({ createdAt = 0 }, i) => (records[i - 1]?.createdAt ?? createdAt) - createdAt > maxGapMs,
+	);
+	return gapAt < 0 ? records : records.slice(0, gapAt);
+}
+
 /**
  * Returns the records by which the host was last emptied, the newest of each VM. A VM that left it long
  * before was moved for another reason. `records` are the host's, newest first.
@@ -59,13 +72,17 @@ export function lastDeparturesFrom(host: string, records: readonly Migration[]):
 			hasSucceeded(one) &&
 			(one.type === 'live-migration' || one.type === 'evacuation'),
 	);
-	const gapAt = departures.findIndex(
-		({ createdAt = 0 }, i) => (departures[i - 1]?.createdAt ?? createdAt) - createdAt > maxGapMs,
-	);
-	const last = gapAt < 0 ? departures : departures.slice(0, gapAt);
+	const last = lastSeriesOf(departures);
 	return [...new Map(last.toReversed().map((one) => [one.vm, one])).values()];
 }
 
 /** Whether anybody has moved the VM after this departure. `records` are the VM's. */
 export const wasMovedSince = (departure: Migration, vm: Vm, records: readonly Migration[]) =>
 	vm.host !== departure.to || records.some((one) => one.id > departure.id && hasSucceeded(one));
+
+/**
+ * Whether the VM is on the host where its last series of moves began. In a patch run, the host that it has
+ * left last has then only held it for a while. `records` are the VM's, newest first.
+ */
+export const isBackAtOrigin = (vm: Vm, records: readonly Migration[]): boolean =>
+	lastSeriesOf(records.filter(hasSucceeded)).at(-1)?.from === vm.host;
