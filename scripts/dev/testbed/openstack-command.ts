@@ -203,7 +203,14 @@ const commands: readonly OpenstackCommand[] = [
 			return '';
 		},
 	],
-	// No VM of these clouds is resized or has a port, so the real services would refuse these, too.
+	// No VM of these clouds is migrating, is resized or has a port, so the real services would refuse these, too.
+	[
+		'server migration abort SERVER MIGRATION',
+		/^server migration abort (?<name>\S+) \d+$/,
+		(openstack, { name }) => {
+			throw new Error(`No migration of ${findServer(openstack, name).id} is running (HTTP 409)`);
+		},
+	],
 	[
 		'server resize confirm SERVER',
 		/^server resize confirm (?<name>\S+)$/,
