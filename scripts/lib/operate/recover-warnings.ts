@@ -25,6 +25,14 @@ export function duplicateVmWarning(
 	return `${name} is still up on ${networksText(up)}, and fencing is disabled. If its VMs are running, they would run twice. Power it off first.`;
 }
 
+const seemsToRunText = (name: string) =>
+	`${name} seems to be running: Nova has received its heartbeats since Consul lost it.`;
+
+/** Like `heartbeatWarning`, where `--yes` is not enough for a power-off. */
+export const runningHostRefusal = (facts: HostFacts, context: PlanContext): string | null =>
+	gates.heartbeat.check(facts, context) &&
+	`${seemsToRunText(facts.name)} If its VMs do not work, power it off yourself, and run this command again.`;
+
 /** Warns if Nova has received a heartbeat since Consul lost the host. `recover` overrides that hold. */
 export function heartbeatWarning(facts: HostFacts, context: PlanContext): string | null {
 	if (gates.heartbeat.check(facts, context) === null) return null;
@@ -33,7 +41,7 @@ export function heartbeatWarning(facts: HostFacts, context: PlanContext): string
 		verify: 'It is evacuated only once its BMC reports power off.',
 		'power-off': 'It would be powered off, which stops any VM that still runs there.',
 	}[requestsPowerOff(facts.host, context) ? 'power-off' : context.settings.fencing.mode];
-	return `${facts.name} seems to be running: Nova has received its heartbeats since Consul lost it. ${effect}`;
+	return `${seemsToRunText(facts.name)} ${effect}`;
 }
 
 /**

@@ -147,6 +147,21 @@ test("the page of a host that is held for its disks has its BMC's answer", async
 	await story.until(() => haveMoved(story));
 });
 
+test("a page's --yes for disks cuts no host that Nova has meanwhile shown to run (I27)", async () => {
+	const story = await afterPage((cloud) => {
+		withLocalDisks(cloud);
+		cloud.networks.hang('n01', 20);
+		cloud.networks.setProbeResult('n01', 20, 'silent');
+		cloud.nova.serviceOf('n01').isStarted = false;
+	});
+	assert.match(pageOf(story)?.text ?? '', /--power-off .* --yes/);
+	story.cloud.nova.serviceOf('n01').isStarted = true;
+	await story.wait(60);
+	assert.match((await story.run(recover, `${order} --yes`)).text, /seems to be running/);
+	await story.wait(300);
+	assert.deepEqual(poweredOff(story), []);
+});
+
 test('the page of six hosts with local disks names their VMs, and its command works as printed', async () => {
 	const hosts = ['n01', 'n02', 'n03', 'n04', 'n05', 'n06'];
 	const failAll = (cloud: Cloud) => {
@@ -164,6 +179,16 @@ test('a host that is shut down after it has lost its storage is evacuated (I4)',
 	story.cloud.machine('n01').shutDown('off');
 	await story.wait(420);
 	assert.deepEqual([haveMoved(story), poweredOff(story), story.pages().length], [true, [], 1]);
+});
+
+test('hosts that are shut down while they are held together are evacuated, too (I4)', async () => {
+	const hosts = ['n01', 'n02', 'n03'];
+	const cutAll = ({ networks }: Cloud) =>
+		hosts.map((host) => networks.cut(host, 20, Infinity, ['storage']));
+	const story = await afterPage(cutAll, { hostCount: 9 });
+	for (const host of hosts) story.cloud.machine(host).shutDown('off');
+	await story.wait(900);
+	assert.deepEqual([haveMoved(story), poweredOff(story)], [true, []]);
 });
 
 test('a host that loses its storage only as it shuts down stays planned work (I4)', async () => {

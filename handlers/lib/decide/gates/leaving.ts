@@ -18,5 +18,6 @@ export function hadFailedBeforeShutdown(
 	if (incident && left.every((network) => incident.vector[network] === 'up')) return true;
 	// Once the gate has held the host, it goes on doing so, however old the failure becomes.
 	const failedMs = (uptime - (graceStartOf(last) ?? uptime)) * 1000;
-	return !isHeldBy(last, 'leaving') && failedMs >= gracePeriodMs(vector, settings);
+	const before = { ...vector, ...Object.fromEntries(left.map((n) => [n, 'up' as const])) };
+	return !isHeldBy(last, 'leaving') && failedMs >= gracePeriodMs(before, settings);
 }

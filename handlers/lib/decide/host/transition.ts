@@ -19,6 +19,7 @@ import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState } from '../../model/view.ts';
 import { type HostFacts, pausesInForce, type World, zeroIfFarAhead } from '../../model/world.ts';
+import { hadFailedBeforeShutdown } from '../gates/leaving.ts';
 import { hasVanished } from '../network/snapshot.ts';
 import { wallTimeMs } from './ledger-sources.ts';
 import { isEvacuated } from './out-of-service.ts';
@@ -186,14 +187,17 @@ const wasClosedSinceFailure = (host: string, { status }: HostState, world: World
 
 /** Whether a host that stays failed gets another grace period. */
 function restartsGracePeriod(
-	{ host, vector, left, last, incident }: HostFacts & { readonly last: HostState },
+	facts: HostFacts & { readonly last: HostState },
 	outages: HostState['outages'],
 	world: World,
 ): boolean {
+	const { host, vector, left, last, incident } = facts;
 	// An incident can be closed because Nova receives the host's heartbeats again, while Consul still
 	// has the host as failed. Its old grace period is used up, so without a new one it could be
 	// recovered again at once.
 	if (wasClosedSinceFailure(host, last, world)) return true;
+	// Without an incident, only the old grace period shows that a host had failed before its shutdown.
+	if (!incident && left.length > 0 && hadFailedBeforeShutdown(facts, world)) return false;
 	// A host that has just lost its last network starts again, unless our own power-off is the cause.
 	// If several switches fail one after the other, the last failure would otherwise look like a
 	// crash whose grace period is already over.
