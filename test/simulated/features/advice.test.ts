@@ -80,12 +80,12 @@ test('return does not wait for a lost evacuation of a host that is off, and puts
 	assert.equal(cloud.machine('n01').state, 'off');
 });
 
-test('maintenance and pause say that the VMs of a failed host stay down, and of no other', async () => {
+test('maintenance and pause say that a failed host is not evacuated, and of no other', async () => {
 	const { cloud, run, wait } = await startCloud();
 	cloud.machine('n01').fail('hung', 20);
 	await wait(45);
-	assert.match((await run(maintenance, 'n01 n02 --reason x')).text, /VMs stay down .*: n01\./);
-	assert.match((await run(pause, '--reason x')).text, /VMs stay down .*: n01\./);
+	assert.match((await run(maintenance, 'n01 n02 --reason x')).text, /are not evacuated .*: n01\./);
+	assert.match((await run(pause, '--reason x')).text, /are not evacuated .*: n01\./);
 });
 
 test('maintenance says that VMs stay down which a reboot has stopped', async () => {

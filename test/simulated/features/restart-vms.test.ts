@@ -314,7 +314,7 @@ test('a recovery that 0.6.0 has seen stall stays stalled, and is finished and co
 	await wait(60);
 	assert.match((await run(restartVms, 'n01')).text, /^4 of 4 VMs run again/m);
 	await until(() => events.at(-1)?.level === 'info');
-	assert.match(events.at(-1)?.text ?? '', /7 of 7 VMs/);
+	assert.match(events.at(-1)?.text ?? '', /7 VMs are ACTIVE/);
 });
 
 test("a stall is not trusted while Nova's clock is behind", async () => {
@@ -332,6 +332,6 @@ test('an engine that is restarted during its last moves causes an all-clear that
 	await until(() => events[0]);
 	assert.match(
 		events[0]?.text ?? '',
-		/its running VMs moved: 2 of 2 .* Left locked by Masakari: vm\d, vm\d\./,
+		/its running VMs moved: 2 VMs .* Left locked by Masakari: vm\d, vm\d\./,
 	);
 });
