@@ -24,7 +24,9 @@ export type CutOffHosts = ReadonlyMap<string, { since: EpochMs; networks: string
 export function cutOffHostsOf(plan: Plan): CutOffHosts {
 	const { now, uptime, settings } = plan.world;
 	const found = [...plan.hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
-		if (verdict === 'recovery' || incident || !isInService(host, plan)) return [];
+		// A failed host has its own record, also while it boots and its verdict is open.
+		const hasFailed = verdict === 'recovery' || plan.view.hosts.get(host)?.status.kind === 'failed';
+		if (hasFailed || incident || !isInService(host, plan)) return [];
 		// The view keeps the time of a loss while its network cannot be read.
 		const losses = Object.entries(plan.view.hosts.get(host)?.runsWithout ?? {}).filter(
 			([network]) => vector[network] === 'down' || vector[network] === 'unknown',
