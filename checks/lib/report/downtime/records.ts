@@ -2,6 +2,7 @@
 
 import type { EpochMs } from '#core/base/time.ts';
 import { timeText } from '#core/messages/text.ts';
+import { isUpNowhere } from '#core/model/health.ts';
 import { escapeForKey } from '#core/model/names.ts';
 import { recoverySince, vmLists } from '#core/model/stored-vm-lists.ts';
 import {
@@ -83,14 +84,17 @@ function recordOf(
 		};
 		vms.set(id, vm);
 	}
+	const isReported = isOwnIncident && incident.state === 'notified';
+	// Heartbeats cast no doubt on a failure of only some networks, because such a host goes on sending them.
+	const isDoubtful = list.is_doubtful && !(isReported && !isUpNowhere(incident.vector));
 	return {
 		version: 1,
 		host,
 		at: list.at,
 		...(list.back_at !== undefined && { back_at: list.back_at }),
 		...(list.is_planned && { is_planned: true }),
-		...(list.is_doubtful && { is_doubtful: true }),
-		...(isOwnIncident && incident.state === 'notified' && { is_reported: true }),
+		...(isDoubtful && { is_doubtful: true }),
+		...(isReported && { is_reported: true }),
 		...(awaitsListing(list) && { is_incomplete: true }),
 		vms: [...vms.values()],
 	};
