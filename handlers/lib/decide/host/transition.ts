@@ -19,8 +19,8 @@ import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState } from '../../model/view.ts';
 import { type HostFacts, pausesInForce, type World, zeroIfFarAhead } from '../../model/world.ts';
-import { hadFailedBeforeShutdown } from '../gates/leaving.ts';
 import { hasVanished } from '../network/snapshot.ts';
+import { hadFailedBeforeShutdown } from './failed-before-shutdown.ts';
 import { wallTimeMs } from './ledger-sources.ts';
 import { isEvacuated } from './out-of-service.ts';
 import {

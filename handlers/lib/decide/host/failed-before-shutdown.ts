@@ -2,8 +2,8 @@
 
 import { verdictIfUp } from '../../model/matrix.ts';
 import type { HostFacts, World } from '../../model/world.ts';
-import { gracePeriodMs } from '../host/outage.ts';
-import { graceStartOf, isHeldBy } from '../host/state.ts';
+import { gracePeriodMs } from './outage.ts';
+import { graceStartOf, isHeldBy } from './state.ts';
 
 /**
  * Whether the host had failed before its agents left, as when an operator shuts down a host that has lost its
