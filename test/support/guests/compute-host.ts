@@ -72,6 +72,7 @@ const novaOptions = (site: Site, address: string, resumesGuests: boolean): Ini =
 		images_rbd_ceph_conf: '/etc/ceph/ceph.conf',
 		rbd_user: 'nova',
 		rbd_secret_uuid: secretUuid,
+		live_migration_inbound_addr: address,
 		// What Ceph's guide for OpenStack recommends.
 		disk_cachemodes: 'network=writeback',
 	},
@@ -84,10 +85,12 @@ const novaOptions = (site: Site, address: string, resumesGuests: boolean): Ini =
 	oslo_concurrency: { lock_path: '/run/lock' },
 });
 
-const filesOf = ({ mon_host, key }: Surroundings['ceph']) => ({
+const filesOf = ({ ceph: { mon_host, key }, nets, number }: Surroundings) => ({
 	'/etc/ceph/ceph.conf': `[global]\nmon_host = ${mon_host}\n`,
 	'/etc/ceph/ceph.client.nova.keyring': `[client.nova]\nkey = ${key}\n`,
-	'/etc/libvirt/libvirtd.conf': 'auth_unix_rw = "none"\nauth_unix_ro = "none"\n',
+	// A live migration reaches the destination's libvirt by TCP, and is refused between two hosts of one uuid.
+	'/etc/libvirt/libvirtd.conf': `auth_unix_rw = "none"\nauth_unix_ro = "none"\nauth_tcp = "none"
+listen_tls = 0\nlisten_tcp = 1\nlisten_addr = "${nets.address(0, number)}"\nhost_uuid_source = "machine-id"\n`,
 	// A machine has no cgroups or security modules of its own.
 	'/etc/libvirt/qemu.conf': `user = "root"\ngroup = "root"\nsecurity_driver = "none"
 namespaces = []\ncgroup_controllers = []\nremember_owner = 0\n`,
@@ -102,17 +105,17 @@ export async function createComputeHost(
 	surroundings: Surroundings,
 ): Promise<ComputeHost> {
 	const { name } = machine;
-	const { nets, number, ceph } = surroundings;
+	const { nets, number } = surroundings;
 	const site = { ...surroundings.site, enter: machine.enter };
 	const bmc = await startBmc(nets.httpAddress(254));
-	const libvirtDaemon = (program: string, socket: string) =>
+	const libvirtDaemon = (program: string, socket: string, ...args: string[]) =>
 		createService(site, {
 			name: `${program}-${name}`,
-			command: [program],
+			command: [program, ...args],
 			isReady: () => existsSync(`${machine.root()}/run/libvirt/${socket}`),
 		});
 	const virtlogd = libvirtDaemon('virtlogd', 'virtlogd-sock');
-	const libvirtd = libvirtDaemon('libvirtd', 'libvirt-sock');
+	const libvirtd = libvirtDaemon('libvirtd', 'libvirt-sock', '--listen');
 	const configureNova = (resumesGuests: boolean) =>
 		createComputeService(site, name, novaOptions(site, nets.address(0, number), resumesGuests));
 	const novaCompute = configureNova(false);
@@ -150,7 +153,8 @@ export async function createComputeHost(
 			await hang();
 			configureNova(resumesGuests);
 			await machine.start();
-			for (const [path, text] of Object.entries(filesOf(ceph))) await machine.write(path, text);
+			for (const [path, text] of Object.entries(filesOf(surroundings)))
+				await machine.write(path, text);
 			const [command = '', ...args] = withParentDeathSignal(['sleep', 'infinity']);
 			powerSupply = spawn(command, args, { stdio: 'ignore' }).once('exit', hang);
 			bmc.setHostPids([powerSupply.pid]);

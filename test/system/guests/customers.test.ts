@@ -127,6 +127,30 @@ story(
 );
 
 story(
+	'the guest of a host that loses only its tenant link answers again after drain, without a reboot',
+	{ monitoring: 'power-off', notifications: 0, copies: 1 },
+	async ({ lab, host, guest, customer, untilEvent }) => {
+		await lab.cloud.nets.cut(host.name, 'tenant');
+		const { text } = await untilEvent('host-waits', 'critical');
+		assert.match(text, new RegExp(`hostmonitor drain ${host.name} --reason`));
+		const drainedAt = lab.now();
+		assert.equal((await lab.runAsAdmin('drain', host.name, '--reason', 'link')).exitCode, 0);
+		await customer.untilAnswer('an answer after the drain', ({ askedAt }) => askedAt > drainedAt);
+		assert.ok(customer.countUnanswered() > 0);
+		assert.notEqual(await guest.readHost(), host.name);
+		await untilEvent('host-recovered', 'info');
+
+		await host.reconnect();
+		await lab.until('the VM back on its host', async () => {
+			const args = ['maintenance', '--clear', host.name, '--move-back'];
+			return (await lab.runAsAdmin(...args)).exitCode === 0;
+		});
+		assert.deepEqual([await guest.readHost(), host.countPowerOffs()], [host.name, 0]);
+		await lab.returnToService();
+	},
+);
+
+story(
 	'with start_vms: auto, the guest of a host that reboots quickly answers again from that host',
 	{ monitoring: 'restarts', notifications: 0, copies: 2 },
 	async ({ lab, host, guest, customer, untilEvent }) => {

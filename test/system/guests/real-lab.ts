@@ -18,6 +18,8 @@ export interface RealLab extends Lab {
 	readonly cloud: RealCloud;
 	/** Boots a VM with a port and a volume on `host`, and resolves once it answers. */
 	bootLinuxGuest(): Promise<LabGuest & { readonly customer: Customer }>;
+	/** Runs `hostmonitor` with the credentials of an administrator. It may fail. */
+	runAsAdmin(...args: string[]): ReturnType<RealCloud['controllers']['hostmonitor']>;
 	/** As `restartVms`, but it may fail. */
 	tryToRestartVms(): ReturnType<RealCloud['controllers']['hostmonitor']>;
 }
@@ -132,15 +134,16 @@ export async function openLab(t: TestContext, settings: LabSettings): Promise<Re
 	const untilDisabled = () =>
 		eventually(async () => (await openstack.sql('nova', isDisabled))[0], { everyMs: 500 });
 	const earlierEvents = controllers.readEvents().length;
-	const tryToRestartVms = async () => {
-		const args = ['restart-vms', host.name, '--yes'];
+	const runAsAdmin = async (...args: string[]) => {
 		const env = { OS_CLIENT_CONFIG_FILE: '/etc/hostmonitor/clouds.yaml', OS_CLOUD: 'admin' };
 		const result = await controllers.hostmonitor(args, undefined, env);
 		t.diagnostic(result.all);
 		return result;
 	};
+	const tryToRestartVms = () => runAsAdmin('restart-vms', host.name, '--yes');
 	return {
 		cloud,
+		runAsAdmin,
 		tryToRestartVms,
 		host: openHost(cloud, host),
 		neighbour: openHost(cloud, neighbour),
