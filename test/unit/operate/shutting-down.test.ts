@@ -67,3 +67,17 @@ test('a shutdown caused by fencing sets no maintenance', async () => {
 	await runOperatorCommand(sandbox, 'shutting-down');
 	assert.deepEqual(Object.keys(storedIn(sandbox).maintenance), []);
 });
+
+for (const [seconds, keys] of [
+	[20, ['c1']],
+	[300, []],
+] as const)
+	test(`a shutdown ${seconds} s after the loss of storage is ${keys[0] ? 'planned work' : 'a part of that failure'} (I4)`, async () => {
+		const sandbox = createConvergedSandbox();
+		await runOneCycle(sandbox);
+		sandbox.hosts = { ...healthyHosts, c1: 'up/up/down' };
+		await runOneCycle(sandbox);
+		sandbox.advanceSeconds(seconds);
+		await runOperatorCommand(sandbox, 'shutting-down');
+		assert.deepEqual(Object.keys(storedIn(sandbox).maintenance), keys);
+	});

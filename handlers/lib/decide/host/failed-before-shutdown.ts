@@ -1,9 +1,9 @@
-/** The gate `leaving` takes a clean shutdown for planned work (I4). This file has its exception. */
+/** A clean shutdown is planned work (I4), unless the host had failed before. This file decides that. */
 
 import { verdictIfUp } from '../../model/matrix.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import { gracePeriodMs } from './outage.ts';
-import { graceStartOf, isHeldBy } from './state.ts';
+import { failedAtMs, graceStartOf, isHeldBy, liveViews } from './state.ts';
 
 /**
  * Whether the host had failed before its agents left, as when an operator shuts down a host that has lost its
@@ -20,4 +20,23 @@ export function hadFailedBeforeShutdown(
 	const failedMs = (uptime - (graceStartOf(last) ?? uptime)) * 1000;
 	const before = { ...vector, ...Object.fromEntries(left.map((n) => [n, 'up' as const])) };
 	return !isHeldBy(last, 'leaving') && failedMs >= gracePeriodMs(before, settings);
+}
+
+/**
+ * The same for a controller that is about to shut down, which has only KV to go by. Its shutdown would
+ * otherwise set a maintenance, which no `recover` ends. Each live controller that can tell must agree.
+ */
+export function hasFailedInAllViews(
+	host: string,
+	{ stored, settings, now }: Pick<World, 'stored' | 'settings' | 'now'>,
+): boolean {
+	const runningGraceMs = gracePeriodMs({ [settings.hub]: 'up' }, settings);
+	const states = liveViews({ stored }).map(([, { hosts }]) => hosts.get(host));
+	const decided = states.filter((state) => !state || state.undecidedSince === null);
+	return (
+		decided.length > 0 &&
+		decided.every(
+			(state) => !state?.isPlanned && now - (failedAtMs(state) ?? now) >= runningGraceMs,
+		)
+	);
 }
