@@ -48,8 +48,15 @@ export function unreportedHostWording(
 	const { name, holds, progress, silent: isBmcUnreachable } = facts;
 	const summary = `${name} has failed, and is not evacuated yet: ${downVmsText(situation)}`;
 	const isHeard = holds.slice(1).some(({ gate }) => gate === 'heartbeat');
+	// A login that only reads passes every check of `verify`, and first fails at an operator's order.
+	const hasFailedOrder =
+		!!situation.onlyVerifies &&
+		progress.kind === 'fencing' &&
+		progress.offs > 0 &&
+		!progress.proven;
 	const evidence = sentences(
 		isHeard ? 'It sends heartbeats to Nova again' : progressText(progress),
+		hasFailedOrder && !isBmcUnreachable && 'Its login may lack the right to switch the power',
 		localDisksText(facts),
 	);
 	const host = { ...facts, ...situation };

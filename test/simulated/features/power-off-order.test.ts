@@ -6,6 +6,7 @@ import { history } from '#cli/operate/history.ts';
 import { pause } from '#cli/operate/overrides/pause.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { returnHost } from '#cli/operate/return/command.ts';
+import { status } from '#cli/operate/status/command.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { loadConfigFor } from '#test/simulated/search/world/setup.ts';
@@ -131,6 +132,28 @@ test('a BMC that answers only at times causes one further page, which has --is-o
 	}
 	const options = story.pages().map(({ parts }) => /--\w+-off/.exec(parts?.next ?? '')?.[0]);
 	assert.deepEqual(options, ['--power-off', '--is-off']);
+});
+
+test('an order that the BMC does not carry out pages with its cause, and is not offered again', async () => {
+	const story = await afterPage(hang);
+	story.cloud.power.ignoringBmcs.add('n01');
+	await followPage(story);
+	await story.wait(1400);
+	assert.equal(story.pages().length, 2);
+	for (const text of [pageOf(story)?.text ?? '', (await story.run(status)).text])
+		assert.match(text, /may lack the right to switch the power.*recover n01 --is-off/s);
+});
+
+test('in the page of a group, only the hosts whose BMCs are silent get --is-off', async () => {
+	const failAll = (cloud: Cloud) => {
+		cloud.power.bmcReading = (host) => (host === 'n03' ? 'nothing' : 'on');
+		for (const host of ['n01', 'n02', 'n03']) cloud.machine(host).fail('hung', 20);
+	};
+	const story = await afterPage(failAll, { hostCount: 9 });
+	assert.match(
+		pageOf(story)?.parts?.next ?? '',
+		/recover n01 n02 --power-off.*recover n03 --is-off/,
+	);
 });
 
 function withLocalDisks({ nova }: Cloud) {

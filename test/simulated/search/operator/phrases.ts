@@ -111,7 +111,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 
 	// Hosts
 	[
-		/if (?:\S+ stays|hosts stay) down, (?:power (?:it|them) off|cut its power|unplug them)/,
+		/if (?:\S+ stays|(?:the other )?hosts stay) down, (?:power (?:it|them) off|cut its power|unplug them)/,
 		powerOffIfStillDown,
 	],
 	[

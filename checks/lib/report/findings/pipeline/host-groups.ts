@@ -198,6 +198,9 @@ function recoverFactsOf(members: Members, plan: Plan) {
 	return {
 		needsIsOff: !!cloudSituation(plan).onlyVerifies && bmcs.some(({ needsIsOff }) => needsIsOff),
 		offersPowerOff: bmcs.every(({ offersPowerOff }) => offersPowerOff),
+		switchable: hosts.flatMap((host, i) =>
+			bmcs[i]?.offersPowerOff ? (plan.hosts.get(host)?.name ?? []) : [],
+		),
 		hasOnlyVolumes: hosts.every((host) => hasOnlyVolumes(host, plan.world)),
 		...(mayLoseDisks && { local_disks: [] }),
 	};
