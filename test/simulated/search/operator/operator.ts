@@ -4,6 +4,7 @@
  * steps that this operator understands.
  */
 
+import { CommandCount } from '../oracles/one-command.ts';
 import type { Verdicts } from '../oracles/verdicts.ts';
 import type { Script } from '../script.ts';
 import type { Step, Story } from '../story.ts';
@@ -33,10 +34,12 @@ export class Operator {
 	readonly #script: Script;
 	readonly #verdicts: Verdicts;
 	readonly #hardwareStaysDead: boolean;
+	readonly #commandCount: CommandCount;
 
-	constructor(world: World, script: Script, verdicts: Verdicts, { hardwareStaysDead }: Story) {
+	constructor(world: World, script: Script, verdicts: Verdicts, story: Story) {
 		[this.#world, this.#script, this.#verdicts] = [world, script, verdicts];
-		this.#hardwareStaysDead = hardwareStaysDead === true;
+		this.#hardwareStaysDead = story.hardwareStaysDead === true;
+		this.#commandCount = new CommandCount(world, verdicts, story);
 	}
 
 	get isBusy(): boolean {
@@ -119,6 +122,7 @@ export class Operator {
 		if (this.#runningCommands.has(line)) return;
 		const named = world.hosts.filter((host) => words.includes(host));
 		if (words[0] === 'recover') for (const host of named) world.history('recover', host).mark();
+		this.#commandCount.onCommand(words, named);
 		this.#runningCommands.add(line);
 		const { ok, isComplete, wasKilled, text } = await world.commandWithOutput(
 			words,
