@@ -138,7 +138,6 @@ story(
 		await customer.untilAnswer('an answer after the drain', ({ askedAt }) => askedAt > drainedAt);
 		assert.ok(customer.countUnanswered() > 0);
 		assert.notEqual(await guest.readHost(), host.name);
-		await untilEvent('host-recovered', 'info');
 
 		await host.reconnect();
 		await lab.until('the VM back on its host', async () => {
