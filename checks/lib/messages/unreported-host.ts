@@ -53,6 +53,7 @@ export function unreportedHostWording(
 		!!situation.onlyVerifies &&
 		progress.kind === 'fencing' &&
 		progress.offs > 0 &&
+		!!progress.error &&
 		!progress.proven;
 	const evidence = sentences(
 		isHeard ? 'It sends heartbeats to Nova again' : progressText(progress),

@@ -391,12 +391,13 @@ test('--move-back leaves a VM that anybody has moved since, and one that left lo
 });
 
 test('--move-back leaves the VMs that a host has only held during the patching of another', async () => {
-	const { drain, clear, first, places } = await open();
+	const { drain, clear, nova, first, places } = await open();
 	await drain();
 	const helper = first.host;
+	for (const record of nova.migrations) Object.assign(record, { createdAt: -3 * 86_400 });
 	await clear('n01 --move-back');
 	await drain(helper);
-	await clear(`${helper} --move-back`);
+	assert.match((await clear(`${helper} --move-back`)).text, /stays: it is back on the host/);
 	assert.deepEqual(places(), ['n01', 'n01', 'n01']);
 });
 

@@ -170,20 +170,23 @@ test("the page of a host that is held for its disks has its BMC's answer", async
 	await story.until(() => haveMoved(story));
 });
 
-test("a page's --yes for disks cuts no host that Nova has meanwhile shown to run (I27)", async () => {
-	const story = await afterPage((cloud) => {
-		withLocalDisks(cloud);
-		cloud.networks.hang('n01', 20);
-		cloud.networks.setProbeResult('n01', 20, 'silent');
-		cloud.nova.serviceOf('n01').isStarted = false;
+for (const mode of ['verify', 'power-off'])
+	test(`with ${mode}, a page's --yes for disks cuts no host that has turned out to run (I27)`, async () => {
+		const hide = (cloud: Cloud) => {
+			withLocalDisks(cloud);
+			cloud.networks.hang('n01', 20);
+			cloud.networks.setProbeResult('n01', 20, 'silent');
+			cloud.nova.serviceOf('n01').isStarted = false;
+		};
+		const story = await afterPage(hide, {
+			otherSettings: { fencing: { mode }, vm_disks: undefined },
+		});
+		story.cloud.nova.serviceOf('n01').isStarted = true;
+		await story.wait(60);
+		await assert.rejects(followPage(story), /seems to be running/);
+		await story.wait(300);
+		assert.deepEqual(poweredOff(story), []);
 	});
-	assert.match(pageOf(story)?.text ?? '', /--power-off .* --yes/);
-	story.cloud.nova.serviceOf('n01').isStarted = true;
-	await story.wait(60);
-	assert.match((await story.run(recover, `${order} --yes`)).text, /seems to be running/);
-	await story.wait(300);
-	assert.deepEqual(poweredOff(story), []);
-});
 
 test('the page of six hosts with local disks names their VMs, and its command works as printed', async () => {
 	const hosts = ['n01', 'n02', 'n03', 'n04', 'n05', 'n06'];

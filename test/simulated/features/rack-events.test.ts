@@ -65,6 +65,7 @@ test('a rack that is dark with its PDU gets no announcement, and its all-clear s
 		events.map(({ level, step, announced }) => announced ?? step ?? level),
 		['recover-if-seen-off', 'info'],
 	);
+	assert.doesNotMatch(events[0]?.text ?? '', /--power-off/);
 	assert.match(events[1]?.text ?? '', /no VM is down.* hostmonitor has started 4 VMs/);
 });
 

@@ -50,17 +50,17 @@ export function currentCutOffRecords(records: DowntimeRecords, hosts: CutOffHost
 	const current = new Map<string, DowntimeRecord>();
 	const [open, lastEnds] = [new Set<string>(), new Map<string, EpochMs>()];
 	for (const [name, record] of records) {
-		const { host, cut_off, closed_at } = record;
-		if (!cut_off) continue;
-		if (closed_at !== undefined) lastEnds.set(host, Math.max(closed_at, lastEnds.get(host) ?? 0));
-		else {
+		const { host, cut_off, closed_at, back_at } = record;
+		const endedAt = cut_off ? closed_at : back_at;
+		if (endedAt !== undefined) lastEnds.set(host, Math.max(endedAt, lastEnds.get(host) ?? 0));
+		else if (cut_off) {
 			open.add(host);
 			current.set(name, hosts.has(host) ? record : { ...record, closed_at: now });
 		}
 	}
 	for (const [host, { since, networks }] of hosts) {
 		if (open.has(host)) continue;
-		// No minute counts twice if a maintenance, or another controller, has ended a record of the same loss.
+		// No minute counts twice if a reboot, a maintenance or another controller has ended a record of the same loss.
 		const at = Math.max(since, lastEnds.get(host) ?? 0);
 		const flags = { is_doubtful: true, is_incomplete: true };
 		const record = { version: 1, host, at, cut_off: { networks }, ...flags, vms: [] } as const;

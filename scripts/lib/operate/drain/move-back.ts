@@ -27,8 +27,8 @@ import { answerOf, readComputeHosts } from './read-hosts.ts';
 export const moveBackOption = {
 	help: [
 		'then live-migrate back the VMs that left when the host was last drained or evacuated,',
-		'unless anybody has moved them since. This needs the credentials of an OpenStack',
-		'administrator',
+		'unless anybody has moved them since, or they are back on the host from which they had',
+		'come. This needs the credentials of an OpenStack administrator',
 	],
 } as const satisfies Option;
 
@@ -41,15 +41,15 @@ const [traitSeconds, retryMs] = [75, 15_000];
 /** Returns the former VMs of the host with this name in Nova that are not back yet. */
 async function readFormerVms(name: string, { nova }: Migrator) {
 	const departures = lastDeparturesFrom(name, answerOf(await nova.readMigrations({ host: name })));
-	const [due, movedSince]: [Vm[], Vm[]] = [[], []];
+	const [due, movedSince, atOrigin]: [Vm[], Vm[], Vm[]] = [[], [], []];
 	await mapWithLimit(departures, maxParallelRequests, async (departure) => {
 		const vm = answerOf(await nova.readVm(departure.vm));
 		if (!vm || vm.host === name) return;
 		const records = answerOf(await nova.readMigrations({ instance_uuid: vm.id }));
 		if (wasMovedSince(departure, vm, records)) movedSince.push(vm);
-		else if (!isBackAtOrigin(vm, records)) due.push(vm);
+		else (isBackAtOrigin(records) ? atOrigin : due).push(vm);
 	});
-	return { due: smallestFirst(due), movedSince };
+	return { due: smallestFirst(due), movedSince, atOrigin };
 }
 
 /** Moves one VM of a host at a time. A VM that cannot be moved holds no other. `before` is the command's result so far. */
@@ -84,9 +84,11 @@ export async function moveBack(
 			count.unfitHosts++;
 			return print(`No VM is moved back: ${unfit}`);
 		}
-		const { due, movedSince } = await readFormerVms(to, migrator);
+		const { due, movedSince, atOrigin } = await readFormerVms(to, migrator);
 		count.due += due.length;
 		for (const vm of movedSince) print(`${host}: ${vmText(vm)} stays: it has been moved since`);
+		for (const vm of atOrigin)
+			print(`${host}: ${vmText(vm)} stays: it is back on the host from which it had come`);
 		print(`${host}: ${countText(due.length, 'VM')} to move back.`);
 		for (const vm of due) print(`  ${vmText(vm)}`);
 		let mayHaveTrait = true;

@@ -192,14 +192,18 @@ function affectedVmsOf(members: Members, plan: Plan) {
 function recoverFactsOf(members: Members, plan: Plan) {
 	const hosts = members.flatMap(({ host }) => host ?? []);
 	const bmcs = hosts.map((host) => bmcSituationOf(host, plan));
+	// The hold also has what the other controllers have read, and counts an overdue reading as no answer.
+	const isSwitchable = (found: Finding) =>
+		bmcSituationOf(found.host ?? '', plan).offersPowerOff &&
+		!holdsOf(found).some((hold) => hold.kind === 'fell-together' && hold.power === 'nothing');
 	const mayLoseDisks = members
 		.flatMap(holdsOf)
 		.some(({ kind }) => kind === 'local-disks' || kind === 'disks-unknown');
 	return {
 		needsIsOff: !!cloudSituation(plan).onlyVerifies && bmcs.some(({ needsIsOff }) => needsIsOff),
 		offersPowerOff: bmcs.every(({ offersPowerOff }) => offersPowerOff),
-		switchable: hosts.flatMap((host, i) =>
-			bmcs[i]?.offersPowerOff ? (plan.hosts.get(host)?.name ?? []) : [],
+		switchable: members.flatMap((found) =>
+			isSwitchable(found) && 'name' in found.why ? found.why.name : [],
 		),
 		hasOnlyVolumes: hosts.every((host) => hasOnlyVolumes(host, plan.world)),
 		...(mayLoseDisks && { local_disks: [] }),

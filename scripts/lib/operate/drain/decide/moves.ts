@@ -53,14 +53,6 @@ export function migrationStateOf(
 /** A drain may be repeated on the next day, and a VM that Masakari has left may be evacuated as late. */
 const maxGapMs = 24 * 3_600_000;
 
-/** Returns the newest records, up to the first long gap between two. `records` are newest first. */
-function lastSeriesOf(records: readonly Migration[]): readonly Migration[] {
-	const gapAt = records.findIndex(
-		({ createdAt = 0 }, i) => (records[i - 1]?.createdAt ?? createdAt) - createdAt > maxGapMs,
-	);
-	return gapAt < 0 ? records : records.slice(0, gapAt);
-}
-
 /**
  * Returns the records by which the host was last emptied, the newest of each VM. A VM that left it long
  * before was moved for another reason. `records` are the host's, newest first.
@@ -72,7 +64,10 @@ export function lastDeparturesFrom(host: string, records: readonly Migration[]):
 			hasSucceeded(one) &&
 			(one.type === 'live-migration' || one.type === 'evacuation'),
 	);
-	const last = lastSeriesOf(departures);
+	const gapAt = departures.findIndex(
+		({ createdAt = 0 }, i) => (departures[i - 1]?.createdAt ?? createdAt) - createdAt > maxGapMs,
+	);
+	const last = gapAt < 0 ? departures : departures.slice(0, gapAt);
 	return [...new Map(last.toReversed().map((one) => [one.vm, one])).values()];
 }
 
@@ -81,8 +76,17 @@ export const wasMovedSince = (departure: Migration, vm: Vm, records: readonly Mi
 	vm.host !== departure.to || records.some((one) => one.id > departure.id && hasSucceeded(one));
 
 /**
- * Whether the VM is on the host where its last series of moves began. In a patch run, the host that it has
- * left last has then only held it for a while. `records` are the VM's, newest first.
+ * Whether the VM's last move has only undone an earlier one. The host that it has left had then just held it
+ * for another host, as in a patch run. `records` are the VM's, newest first.
  */
-export const isBackAtOrigin = (vm: Vm, records: readonly Migration[]): boolean =>
-	lastSeriesOf(records.filter(hasSucceeded)).at(-1)?.from === vm.host;
+export function isBackAtOrigin(records: readonly Migration[]): boolean {
+	const standing: Migration[] = [];
+	let isUndoing = false;
+	for (const move of records.filter(hasSucceeded).toReversed()) {
+		if (move.status === 'reverted') continue;
+		isUndoing = standing.at(-1)?.from === move.to;
+		if (isUndoing) standing.pop();
+		else standing.push(move);
+	}
+	return isUndoing;
+}
