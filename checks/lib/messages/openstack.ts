@@ -123,6 +123,8 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 			`check openstack server list --all-projects --host ${shellQuote(name)}. Only if VMs are left, ${name} is powered off, and you accept an evacuation${situation.hasSharedDisks ? '' : ' that erases local disks'}, ${clearOnMaintenanceText} and, after that`,
 			fixes.deleteKey({ key }),
 		),
+		details:
+			'Unless masakari.retrying_engines is 1, this record can keep other failed hosts waiting. So delete that key also if no VM is left.',
 	}),
 	'out-of-service': ({ name }) => ({
 		summary: `${name} is up, but Masakari still has it on maintenance`,

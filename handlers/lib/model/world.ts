@@ -147,7 +147,7 @@ export interface World {
 	readonly allReachChecks?: ReachChecks | null;
 	/** Null if Masakari was not read in this cycle. */
 	readonly masakari: MasakariFacts | null;
-	/** The VMs of each failed host. They are read only with `vm_disks: ask`. */
+	/** The VMs of each failed host. They are read only with `vm_disks: ask`, or without a login in RabbitMQ. */
 	readonly vms?: ReadonlyMap<string, VmsOnHost>;
 	/** By host, its VMs that are in a harmful step of a migration. Read only for the last check before a request. */
 	readonly migratingVms?: ReadonlyMap<string, readonly MigratingVm[]>;

@@ -111,6 +111,22 @@ test('an order keeps its host off during an evacuation that outlasts the recover
 	await until(() => haveMoved(story));
 });
 
+test('an order that a later recover has replaced does not keep its host off (I27)', async () => {
+	const story = await afterPage(hang);
+	const { cloud, run, wait, until } = story;
+	cloud.engine.waitSeconds = 600;
+	cloud.power.ignoringBmcs.add('n01');
+	await run(recover, order);
+	await wait(1000);
+	cloud.power.ignoringBmcs.clear();
+	await run(recover, 'n01 --reason unplugged');
+	cloud.machine('n01').enter('off');
+	await until(() => cloud.masakari.rows[0]);
+	Object.assign(cloud.machine('n01'), { bootSeconds: 30 }).enter('booting');
+	await wait(180);
+	assert.deepEqual(poweredOff(story), []);
+});
+
 test('--power-off is refused without fencing, and for a login that may only read', async () => {
 	const unfenced = await startCloud({ fencing: 'none' });
 	assert.match((await unfenced.run(recover, order)).text, /cannot work with fencing.mode: none/);

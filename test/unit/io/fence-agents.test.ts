@@ -280,9 +280,9 @@ for (const [agent, script] of [
 	});
 }
 
-test("a password_script that prints a NUL byte leaves a BMC's identity unread (I7)", async () => {
+test("a password_script that prints a NUL byte leaves a BMC's identity unread, without a login (I7)", async () => {
 	// With `target`, only the program is asked, and no packet is sent.
-	const options = { ip: '127.0.0.1', target: '1', ipmitool_path: '/bin/false' };
+	const options = { ip: '127.0.0.1', target: '1', ipmitool_path: '/bin/echo' };
 	const agent = { agent: 'fence_ipmilan', options: { ...options, password_script: printsNul } };
 	const limits = { timeoutMs: agentTimeoutMs, signal: neverAborted };
 	assert.equal(await readIpmiIdentity(agent, limits, () => true), null);

@@ -113,7 +113,7 @@ const recordBlockAsProof = (job: RefenceJob, { uninterruptibleKv, self, clock }:
 	updateIncident(uninterruptibleKv, job.host, (incident) => {
 		if (incident.opened_at !== job.openedAt) return incident;
 		const start = { controller: self, now: incident.fencing?.proven_at ?? clock.now() };
-		// `power-off` is the fencing mode, which is the only mode that has refences.
+		// A host is fenced again only by the rules of `power-off`, also after an operator's order.
 		return withNonPowerProof(incident, 'block', start, 'power-off');
 	});
 

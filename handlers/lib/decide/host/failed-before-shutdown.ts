@@ -16,10 +16,12 @@ export function hadFailedBeforeShutdown(
 ): boolean {
 	if (verdictIfUp(settings.matrix, vector, left) !== 'recovery') return false;
 	if (incident && left.every((network) => incident.vector[network] === 'up')) return true;
-	// Once the gate has held the host, it goes on doing so, however old the failure becomes.
+	// Once the gate has held the host, it goes on doing so, however old the failure becomes. A `recover` opens
+	// the gate for a while, but the outage stays a planned one.
+	if (isHeldBy(last, 'leaving') || last?.isPlanned) return false;
 	const failedMs = (uptime - (graceStartOf(last) ?? uptime)) * 1000;
 	const before = { ...vector, ...Object.fromEntries(left.map((n) => [n, 'up' as const])) };
-	return !isHeldBy(last, 'leaving') && failedMs >= gracePeriodMs(before, settings);
+	return failedMs >= gracePeriodMs(before, settings);
 }
 
 /**

@@ -8,15 +8,22 @@
  */
 
 import { isOutageOver } from '../../model/catalog-outages.ts';
-import type { Incident } from '../../model/incident.ts';
+import { type Incident, wasPowerOffSent } from '../../model/incident.ts';
 import type { EnabledFencing } from '../../model/settings.ts';
+import { timersMs } from '../../model/timers.ts';
 import type { World } from '../../model/world.ts';
 import { hasRecoverOverride, recoverOf } from './recover-override.ts';
 
+/** An order that was replaced, was withdrawn or has expired unused stays in the incident only for the history. */
+const hasLedToReport = ({ at }: { readonly at: number }, incident: Incident): boolean =>
+	incident.recover?.at === at &&
+	(wasPowerOffSent(incident) || incident.attempt.committed_at - at <= timersMs.recoverLifetime);
+
 /** Returns the order that applies to the host now, or null. */
 function powerOffOrderOf(host: string, world: World): Incident['power_off_order'] | null {
-	const { state, power_off_order: copy } = world.stored.incidents[host]?.value ?? {};
-	if (state === 'notified') return copy ?? null;
+	const incident = world.stored.incidents[host]?.value;
+	const copy = incident?.power_off_order;
+	if (incident?.state === 'notified') return copy && hasLedToReport(copy, incident) ? copy : null;
 	const override = recoverOf(host, world.stored);
 	if (override === undefined || !hasRecoverOverride(world, host)) return null;
 	const { who, why, at, power_off } = override;

@@ -29,7 +29,7 @@ export const isRecoverActive = (override: HostOverride | undefined, now: EpochMs
 	override !== undefined && hasValidLifetime(override, now) && isInForce(override, now);
 
 /**
- * Returns the host's `recover` override. An attempt to recover the host moves the override from its
+ * Returns the host's `recover` override. An attempt to notify Masakari moves the override from its
  * own KV key into the incident. It stays valid there, for further attempts, until it expires or
  * Masakari accepts a notification.
  */

@@ -48,7 +48,9 @@ async function runIpmitool(
 	const target = ['-H', address.host, '-p', `${address.port ?? ipmiPort}`, ...command];
 	// We pass ipmitool no such key, and a refused login may count towards a lockout.
 	if (optionOf(agent, 'hexadecimal_kg') !== undefined) return '';
-	const { user, password } = await readLogin(agent, limits);
+	const login = await readLogin(agent, limits);
+	if (login === null) return null;
+	const { user, password } = login;
 	const defaultsToLanplus = /^fence_(ilo\d|ipmilanplus)/.test(basename(agent.agent));
 	const isLanplus = /^(1|yes|on|true|)$/i.test(
 		optionOf(agent, 'lanplus') ?? `${defaultsToLanplus}`,

@@ -53,9 +53,13 @@ export async function runSecretScripts(
 	return { kind: 'read', agent };
 }
 
-/** Returns the user and the password of an agent, for a request that we make ourselves. */
+/**
+ * Returns the user and the password of an agent, for a request that we make ourselves. Returns null if a
+ * script fails, because logins with a wrong password can lock the account that fencing needs.
+ */
 export async function readLogin(entry: FenceAgent, limits: FenceLimits) {
 	const scripted = await runSecretScripts(entry, limits);
-	const password = scripted.kind === 'read' && lastOptionOf(scripted.agent, passwordOptions);
-	return { user: lastOptionOf(entry, /^(username|login)$/) ?? '', password: password || '' };
+	if (scripted.kind === 'failed') return null;
+	const password = lastOptionOf(scripted.agent, passwordOptions) ?? '';
+	return { user: lastOptionOf(entry, /^(username|login)$/) ?? '', password };
 }

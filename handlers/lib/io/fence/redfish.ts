@@ -53,7 +53,9 @@ async function openRedfish(agent: FenceAgent, { timeoutMs, signal: aborted }: Fe
 	const signal = AbortSignal.any([aborted, AbortSignal.timeout(Math.ceil(timeoutMs))]);
 	const address = addressTextOf(agent) ?? '';
 	const port = address.split(':').length === 2 ? '' : `:${optionOf(agent, 'ipport') ?? 443}`;
-	const { user, password } = await readLogin(agent, { timeoutMs, signal });
+	const login = await readLogin(agent, { timeoutMs, signal });
+	if (login === null) throw new Error(signal.aborted ? 'timed out' : 'password_script has failed');
+	const { user, password } = login;
 	const headers = {
 		Accept: 'application/json',
 		'OData-Version': '4.0',

@@ -7,7 +7,7 @@ import type { Nova, NovaFailure } from '../../io/openstack/nova-client.ts';
 import { putAnnotation, readStored } from '../../kv/store.ts';
 import { rekeyByHost } from '../../model/host-match.ts';
 import { hostIdOf } from '../../model/names.ts';
-import { stoppedStatuses, type Vm } from '../../model/openstack.ts';
+import { type Migration, stoppedStatuses, type Vm } from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -15,7 +15,6 @@ import type { VmSweep } from '../../model/vm-list.ts';
 import { isSameJson, type World } from '../../model/world.ts';
 import { failureReasonOf, readAllVms } from '../../observe/nova.ts';
 import { storedSweep, sweepKey } from '../decide/sweep.ts';
-import { recentLossOfKv } from '../decide/unobserved.ts';
 import {
 	currentSweep,
 	hasStartedUnseen,
@@ -46,9 +45,8 @@ function suspectsAmong(vms: readonly Vm[], sweep: VmSweep, world: World) {
  * Returns the hosts that may have booted during a live migration, and whose marks were lost with KV (I26).
  * Their VMs may have stopped long before that loss, but their boot has set Nova's record to `error`.
  */
-async function readInterruptedHosts(sweep: VmSweep, world: World, { nova }: SweepContext) {
-	const records = recentLossOfKv(world) && (await nova.readMigrations({ status: 'error' }));
-	const starts = (records?.ok ? records.value : []).flatMap(({ type, from, to, updatedAt = 0 }) =>
+function interruptedHostsIn(records: readonly Migration[], sweep: VmSweep, world: World) {
+	const starts = records.flatMap(({ type, from, to, updatedAt = 0 }) =>
 		type === 'live-migration' && from && to && world.now - updatedAt < timersMs.followAfterReturn
 			? [[hostIdOf(from), { name: from, since: updatedAt }] as const]
 			: [],
@@ -121,7 +119,8 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 	const services = await nova.readServices();
 	if (!services.ok) return progressAfter(services);
 	if (!services.value.some(({ isUp }) => isUp)) return { kind: 'unanswered' } as const;
-	const interrupted = await readInterruptedHosts(sweep, world, context);
+	const failed = await nova.readMigrations({ status: 'error' });
+	const interrupted = interruptedHostsIn(failed.ok ? failed.value : [], sweep, world);
 	let marker = sweep.marker;
 	let hasFoundHost = await listBootedHosts(interrupted, sweep, world, context);
 	do {
@@ -131,6 +130,7 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 		if (await listBootedHosts(suspects, sweep, world, context)) hasFoundHost = true;
 		marker = page.value.next;
 	} while (marker && clock.uptime() <= context.requestStartDeadline);
+	if (!failed.ok && !marker) return progressAfter(failed);
 	// This comes last, because a host that has a list is not searched for earlier stops.
 	const unfinished = marker ? null : await listStartedHosts(sweep, world, context);
 	return unfinished ?? ({ kind: 'read', marker, hasFoundHost } as const);
