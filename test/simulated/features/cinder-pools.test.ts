@@ -16,10 +16,10 @@ const lvm = { name: 'n01@lvm#lvm', protocol: 'iSCSI', server: 'n01' };
 const isReported = ({ cloud }: Story) => cloud.masakari.rows.length > 0;
 
 /** Cuts n01 off together with its BMC, and returns whether it is then blocked and reported. */
-async function isEvacuatedByBlock(story: Story): Promise<boolean> {
+async function isEvacuatedByBlock(story: Story, cutSeconds = Infinity): Promise<boolean> {
 	const { cloud, wait } = story;
 	cloud.power.bmcReading = (host) => (host === 'n01' ? 'nothing' : 'on');
-	cloud.networks.cut('n01', cloud.time.seconds, Infinity);
+	cloud.networks.cut('n01', cloud.time.seconds, cloud.time.seconds + cutSeconds);
 	await wait(400);
 	assert.equal(cloud.ceph.blocked.size > 0, isReported(story));
 	return isReported(story);
@@ -66,6 +66,20 @@ test('a backend outside Ceph raises block-unsafe, and a block follows once its r
 	cloud.kv.deleteCas('pools/cinder/', cloud.kv.read('pools/cinder/')?.ModifyIndex ?? 0);
 	assert.equal(await isEvacuatedByBlock(story), true);
 });
+
+for (const pools of [[ceph], [ceph, lvm]])
+	test(`a blocked host is ${pools[1] ? 'not powered off if it turns out to serve volumes' : 'powered off once it is back'}`, async () => {
+		const story = await startCloud({ features: ['block'] });
+		const { cloud, wait } = story;
+		cloud.cinder.pools = [ceph];
+		await wait(70);
+		assert.ok(await isEvacuatedByBlock(story, 720));
+		cloud.cinder.pools = pools;
+		await wait(320);
+		cloud.power.bmcReading = () => 'on';
+		await wait(900);
+		assert.equal(cloud.power.poweredOff.has('n01'), !pools[1]);
+	});
 
 test('a host that serves volumes is not protected, stays held when its backend is down, and recover opens that', async () => {
 	const story = await startCloud();
