@@ -3,6 +3,7 @@
  * also has the VMs that were stopped before the outage, and those of a host that has not failed.
  */
 
+import type { Context } from '#core/context.ts';
 import { successfulEvacuations } from '#core/decide/incident/evacuations.ts';
 import { lastClosedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Nova } from '#core/io/openstack/nova-client.ts';
@@ -10,6 +11,8 @@ import { vmListOf, vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
 import type { EventVm } from '../messages/events.ts';
 import type { QueuedEvent } from '../model/event.ts';
+import type { ProjectNames } from '../model/project-names.ts';
+import { readStoredProjectNames } from '../stored-projects.ts';
 
 /**
  * Returns the VMs on an event's host and, after a recovery, those that it has moved away. Returns null
@@ -39,4 +42,23 @@ export async function readEventVms(
 			.filter(({ id }) => on === name || moves.some(({ vm }) => vm === id))
 			.map(({ id, name, status, project = null }) => ({ id, name, status, project, host: on })),
 	);
+}
+
+/** The same with the names of their projects, if KV has answered by the time that Nova has. No event waits for a name. */
+export async function readNamedEventVms(
+	event: Pick<QueuedEvent, 'host' | 'kind'>,
+	world: World,
+	context: Pick<Context, 'kv' | 'nova' | 'readProjects'>,
+): Promise<EventVm[] | null> {
+	if (event.host === null) return null;
+	let names: ProjectNames = new Map();
+	void readStoredProjectNames(context).then((stored) => {
+		names = stored;
+	});
+	const vms = await readEventVms(event, world, context.nova);
+	const withName = (vm: EventVm): EventVm => {
+		const name = names.get(vm.project ?? '');
+		return { ...vm, ...(name && { project_name: name }) };
+	};
+	return vms?.map(withName) ?? null;
 }

@@ -9,13 +9,17 @@ export const downtimeLimits = {
 	/** A quarter, and the time to report on it. */
 	retentionMs: 100 * 86_400_000,
 	/**
-	 * Of all records together, at about 300 bytes for each VM and outage. Consul's servers keep them in
-	 * memory, and a command reads them all.
+	 * Of all closed records together, at about 300 bytes for each VM and outage. Consul's servers keep them in
+	 * memory. In 100 days, 500 hosts with 50 VMs each need about 7 MB at the simulated year's rate of failures,
+	 * and as much again for each outage of all hosts, such as the restart of a core switch.
 	 */
-	maxBytes: 8_000_000,
+	maxBytes: 24_000_000,
 };
 
-/** `user`: anybody but the VM's creator. `host`: Nova has logged no request, so its host has resumed it. */
+/**
+ * `user`: anybody but the VM's creator. `host`: Nova has logged no request, so its host has resumed it.
+ * `unknown` with a user's id: that user may be Masakari's.
+ */
 export type Actor = shape.TypeOf<typeof actorShape>;
 const actorShape = shape.oneOf(
 	'masakari',
@@ -66,6 +70,8 @@ export const downtimeRecordShape = shape.kvValue({
 	is_planned: shape.optional(shape.boolean),
 	/** The host may never have stopped. */
 	is_doubtful: shape.optional(shape.boolean),
+	/** With `is_doubtful`: it was up on one network, and down on one that its VMs need, such as that of their disks. */
+	lacked_network: shape.optional(shape.boolean),
 	/** Masakari was notified. */
 	is_reported: shape.optional(shape.boolean),
 	/** Nova has not listed the VMs of this outage, so `vms` may lack some. */
@@ -82,3 +88,30 @@ export const downtimeRecordShape = shape.kvValue({
 
 /** Records by their keys. */
 export type DowntimeRecords = ReadonlyMap<string, DowntimeRecord>;
+
+/** The closed records of the outages that began in one hour. `harmless_bytes` are of those that have stopped no VM. */
+export type HourOfRecords = shape.TypeOf<typeof hourShape>;
+const hourShape = shape.object({
+	count: shape.count,
+	bytes: shape.count,
+	harmless_bytes: shape.count,
+	/** When the last of them was closed. */
+	closed_at: shape.epochMs,
+});
+
+/** KV `downtime/`: the folder's own key, so that it is deleted with the folder. `report/downtime/folder-index.ts` keeps it. */
+export type DowntimeIndex = shape.TypeOf<typeof downtimeIndexShape>;
+export const downtimeIndexShape = shape.kvValue({
+	/** No downtime after this time is missing. */
+	complete_from: shape.epochMs,
+	/** The same without the uncertain and the cut-off minutes, whose records are deleted first. */
+	stops_complete_from: shape.epochMs,
+	/** When a controller last looked at the folder, to within an hour. */
+	inspected_at: shape.epochMs,
+	/** The names of the records that can still change. A name stands here before its record is first written. */
+	open: shape.listOf(shape.text),
+	/** The records of the outages that have ended last, for `status`. */
+	last_ended: shape.listOf(shape.object({ name: shape.text, at: shape.epochMs })),
+	/** By the start of their names, such as `20261122T12`. */
+	hours: shape.recordOf(hourShape),
+});

@@ -32,6 +32,7 @@ import { versionedParser } from '#core/schema/parse.ts';
 import { isFitterThan } from '#core/vms/decide/follower.ts';
 import type { Finding } from '../model/finding.ts';
 import { cutOffHostsOf, listingRoundOf } from '../report/downtime/cut-off.ts';
+import { inspectionIntervalMs } from '../report/downtime/folder-index.ts';
 import { withCurrentLists } from '../report/downtime/records.ts';
 import { hostStatusesOf } from './host-status.ts';
 import { recordDowntime } from './record-downtime.ts';
@@ -107,6 +108,8 @@ export interface Publication {
 	session?: string;
 	/** Something is left for the next cycle. */
 	isPending: boolean;
+	/** Why a record of downtime was not written. */
+	error?: string;
 }
 
 async function publish(
@@ -141,12 +144,19 @@ async function publish(
 	const downtime = digestOf([
 		...withCurrentLists(new Map(), { ...world, now: 0 }),
 		...[...cutOff.keys()].sort().map((host) => [host, listingRoundOf(world.now)]),
+		Math.floor(world.now / inspectionIntervalMs),
 	]);
 	// Nova's time belongs to a recovery that is about to take a step.
 	const mayAskNova = !plan.isActionScheduled && !isPatientLockTaken(world, 'nova');
+	const noteFailure = (error: unknown) => {
+		progress.error = `the records of downtime were not written: ${messageOf(error)}`;
+		context.log('warn', 'The records of downtime were not written', { reason: messageOf(error) });
+		return false;
+	};
+	const limits = { startTimeLimit: timeLimit, mayAskNova };
 	const hasDowntime =
 		downtime === writer.downtime ||
-		(await recordDowntime(world, context, { hasTime: timeLimit(), mayAskNova }, cutOff));
+		(await recordDowntime(world, context, limits, cutOff).catch(noteFailure));
 
 	const { status: _, downtime: __, ...rest } = writer;
 	const updated = { ...rest, ...(hasStatus && { status }), ...(hasDowntime && { downtime }) };

@@ -1,8 +1,11 @@
 /** Keeps the records in `downtime/` up to date with the lists of VMs, and with Nova's action logs. */
 
+import { WriteError } from '#core/base/errors.ts';
 import type { Context } from '#core/context.ts';
 import { changeLastingKey } from '#core/kv/reports.ts';
+import { nameListText } from '#core/messages/text.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
+import { vmLists } from '#core/model/stored-vm-lists.ts';
 import { isSameJson, type World } from '#core/model/world.ts';
 import { readAllVms, readServices } from '#core/observe/nova.ts';
 import { downtimeFolder } from '#core/schema/kv/report-keys.ts';
@@ -15,8 +18,11 @@ import {
 	isListingDue,
 	withListing,
 } from '../report/downtime/cut-off.ts';
-import { outdatedRecords, withCurrentLists } from '../report/downtime/records.ts';
-import { parseDowntimeRecord, readDowntime } from '../stored-downtime.ts';
+import { withLoss, withOpenRecords, withStoredRecords } from '../report/downtime/folder-index.ts';
+import { cutOffNamesOfHost, nameOfRecord } from '../report/downtime/record-names.ts';
+import { withCurrentLists } from '../report/downtime/records.ts';
+import { parseDowntimeRecord, type ReadRecords, readRecords } from '../stored-downtime.ts';
+import { type DowntimeFolder, keepWithinLimits, openDowntimeFolder } from './downtime-folder.ts';
 
 /** An action log that Nova has not shown for this long is given up. */
 const maxLogWaitMs = 3_600_000;
@@ -64,34 +70,72 @@ function openHostLister(world: World, { nova }: Context) {
 	};
 }
 
-/** Returns whether the records are complete. If not, a later cycle goes on. */
-export async function recordDowntime(
+/**
+ * Reads the records that can change, and the last one of each host that is cut off. The index gets the names of
+ * new records before they are written. So it shows if one was never written, and its list of VMs is gone.
+ */
+async function readOpenRecords(
+	folder: DowntimeFolder,
+	world: World,
+	{ kv, log }: Context,
+	cutOffHosts: CutOffHosts,
+) {
+	const listed = vmLists(world.stored).map(([host, { at }]) => nameOfRecord(host, at));
+	const lost = folder.index.open.filter(
+		(name) => !folder.names.has(name) && !listed.includes(name),
+	);
+	if (lost.length > 0) {
+		log(
+			'warn',
+			`These records of downtime were never written, or were deleted: ${nameListText(lost)}`,
+		);
+		const open = folder.index.open.filter((name) => !lost.includes(name));
+		folder.index = withLoss({ ...folder.index, open }, world.now);
+	}
+	folder.index = withOpenRecords(folder.index, listed, folder.names);
+	const names = [...folder.names];
+	const lastCutOff = [...cutOffHosts.keys()].flatMap((host) =>
+		cutOffNamesOfHost(host, names).slice(-1),
+	);
+	const stored = [...folder.index.open, ...lastCutOff].filter((name) => folder.names.has(name));
+	return await readRecords(kv, stored);
+}
+
+/** Writes the records that have changed. `current` has them as KV has them afterwards. */
+async function updateRecords(
+	{ entries, records }: ReadRecords,
 	world: World,
 	context: Context,
 	limits: Limits,
 	cutOffHosts: CutOffHosts,
-): Promise<boolean> {
-	const { entries, records } = await readDowntime(context.kv);
-	const updated = withCurrentLists(records, world);
-	const outdated = outdatedRecords(updated, world.now);
+) {
+	const [current, errors] = [new Map(records), [] as WriteError[]];
 	const withLogs = openLogReader(world, context, limits);
 	const store = async (name: string, copied: DowntimeRecord): Promise<boolean> => {
 		const [before, last] = [entries.get(name), records.get(name)];
 		// A value that does not parse may be a later release's, and is never overwritten.
 		if (before && !last) return true;
-		const key = downtimeFolder + name;
-		if (outdated.has(name))
-			return limits.hasTime() && changeLastingKey(context.kv, { key, value: null, before });
 		if (!awaitsLogs(copied) && (copied === last || isSameJson(copied, last))) return true;
 		if (!limits.hasTime()) return false;
 		const record = await withLogs(copied);
-		const value = parseDowntimeRecord.stringify(record, last);
-		const isStored =
-			isSameJson(record, last) || (await changeLastingKey(context.kv, { key, value, before }));
-		return isStored && !awaitsLogs(record);
+		const change = {
+			key: downtimeFolder + name,
+			value: parseDowntimeRecord.stringify(record, last),
+			before,
+		};
+		try {
+			if (!isSameJson(record, last) && !(await changeLastingKey(context.kv, change))) return false;
+		} catch (error) {
+			// A record that is too large for Consul must not keep the others from being written.
+			if (!(error instanceof WriteError)) throw error;
+			errors.push(error);
+			return false;
+		}
+		current.set(name, record);
+		return !awaitsLogs(record);
 	};
 	// A list can be replaced at any moment, so the records that need no answer from Nova come first.
-	const inOrder = [...updated].sort(
+	const inOrder = [...withCurrentLists(records, world)].sort(
 		([, a], [, b]) => Number(awaitsLogs(a)) - Number(awaitsLogs(b)),
 	);
 	let isComplete = true;
@@ -99,10 +143,48 @@ export async function recordDowntime(
 	const list = openHostLister(world, context);
 	for (const [name, record] of currentCutOffRecords(records, cutOffHosts, world.now)) {
 		if (!isListingDue(record, world.now)) continue;
-		if (!limits.hasTime()) return false;
+		if (!limits.hasTime()) return { current, errors, isComplete: false };
 		const listing = limits.mayAskNova ? await list(record.host) : null;
 		const listed = listing ? withListing(record, listing, world.now) : record;
 		isComplete = (await store(name, listed)) && isComplete;
 	}
-	return isComplete;
+	return { current, errors, isComplete };
+}
+
+/**
+ * Returns whether the records are complete. If not, a later cycle goes on. Throws if one cannot be written. The
+ * time for requests begins after the reads, so that a slow hub cannot use it up before the first write.
+ */
+export async function recordDowntime(
+	world: World,
+	context: Context,
+	{ startTimeLimit, mayAskNova }: { startTimeLimit: () => Limits['hasTime']; mayAskNova: boolean },
+	cutOffHosts: CutOffHosts,
+): Promise<boolean> {
+	const folder = await openDowntimeFolder(context, world.now);
+	const read = await readOpenRecords(folder, world, context, cutOffHosts);
+	if (!(await folder.saveIndex())) return false;
+	const limits = { hasTime: startTimeLimit(), mayAskNova };
+	const { current, errors, isComplete } = await updateRecords(
+		read,
+		world,
+		context,
+		limits,
+		cutOffHosts,
+	);
+	const wasOpen = new Set(folder.index.open);
+	// A record stays open until its action logs are read. One that was closed before has been counted already.
+	const settled = [...current].filter(
+		([name, record]) =>
+			record.closed_at === undefined || (wasOpen.has(name) && !awaitsLogs(record)),
+	);
+	const unreadable = [...read.entries.keys()].filter(
+		(name) => wasOpen.has(name) && !current.has(name),
+	);
+	for (const name of current.keys()) folder.names.add(name);
+	folder.index = withStoredRecords(folder.index, new Map(settled), unreadable);
+	const isWithinLimits = await keepWithinLimits(folder, context, world.now, limits.hasTime);
+	if (errors[0]) throw errors[0];
+	// A count of the folder may have found open records that the index lacked.
+	return isComplete && isWithinLimits && folder.index.open.every((name) => current.has(name));
 }

@@ -37,6 +37,7 @@ import { openHostListFile } from '../io/openstack/host-list-file.ts';
 import { openMasakari } from '../io/openstack/masakari-client.ts';
 import { openNova } from '../io/openstack/nova-client.ts';
 import { openNovaRecord } from '../io/openstack/nova-record.ts';
+import { readProjects } from '../io/openstack/project-list.ts';
 import { openSlownessRecord } from '../io/openstack/slowness-record.ts';
 import { openRabbitmq } from '../io/rabbitmq/rabbitmq-client.ts';
 import { openDeviceLocks } from '../kv/device-lock.ts';
@@ -176,6 +177,7 @@ export async function openContextWith(
 		nova: authorize ? openNova(authorize, novaOptions) : null,
 		...(authorize && {
 			readPools: () => readPools(authorize, signal),
+			readProjects: () => readProjects(authorize, signal),
 			patientNova: openNova(authorize, {
 				...novaOptions,
 				timeoutMs: timersMs.busyNovaResponse,

@@ -42,6 +42,8 @@ const commandsOf = (host: string, emptyHost: string): Readonly<Record<string, st
 	vms: ['vms'],
 	history: ['history'],
 	'history --vms': ['history', '--vms'],
+	'history --vms --csv': ['history', '--vms', '--csv'],
+	'history --by-project': ['history', '--by-project'],
 	'maintenance --dry-run': ['maintenance', host, '--reason', 'bench', '--dry-run'],
 	'recover --dry-run': ['recover', host, '--reason', 'bench', '--dry-run'],
 	'restart-vms --dry-run': ['restart-vms', host, '--dry-run'],

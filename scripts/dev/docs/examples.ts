@@ -51,6 +51,9 @@ async function cloudAfterOutages() {
 	const vms = [...nova.vmsOn('compute-1'), ...nova.vmsOn('compute-2')];
 	for (const [i, name] of ['db-1', 'web-1', 'web-2'].entries())
 		Object.assign(vms[i] ?? {}, { name, project: projects[Math.min(i, 1)] });
+	for (const vm of nova.vms) vm.project ??= projects[1];
+	for (const [i, name] of ['bank', 'shop'].entries())
+		nova.projectNames.set(projects[i] ?? '', name);
 	cloud.machine('compute-2').fail('hung', failureAt, failureAt + 25);
 	cloud.machine('compute-1').fail('off', 600, 900);
 	await cloud.time.runUntil(1000);
@@ -115,6 +118,7 @@ async function renderExamples(): Promise<Record<string, string>> {
 		vms: await vmsExample(),
 		notification: codeBlock('json', JSON.stringify(notifications[0], null, 2)),
 		'history-vms': await consoleBlock(afterOutages, ['history', '--vms']),
+		'history-by-project': await consoleBlock(afterOutages, ['history', '--by-project']),
 		maintenance: await consoleBlock(healthy, [
 			'maintenance',
 			'compute-3',

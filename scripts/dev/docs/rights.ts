@@ -51,7 +51,7 @@ const callPurposes: Readonly<Record<ApiCall, string>> = {
 	'GET /os-services': 'Reading the heartbeats and the state of `nova-compute`',
 	'PUT /os-services/*': 'Setting `forced_down`, and returning a host to service',
 	'GET /os-migrations': 'Following evacuations',
-	'GET /servers/detail': 'Listing the VMs of all projects',
+	'GET /servers/detail': 'Listing the VMs of all projects, and their lifetimes',
 	'GET /os-hypervisors/detail': 'Making sure that a host has no VM, and the capacity forecast',
 	'GET /os-aggregates': forecast,
 	'GET /os-server-groups': forecast,
@@ -60,6 +60,7 @@ const callPurposes: Readonly<Record<ApiCall, string>> = {
 	'POST /servers/*/action': `${withActionsOnVms}: starting, rebooting and evacuating VMs`,
 	'GET /allocation_candidates': forecast,
 	'GET /users/*/application_credentials/*': 'Warning before the credential expires',
+	'GET /projects': 'Showing the names of projects. Without this right, you get their ids',
 };
 
 function openStackRows(): Row[] {

@@ -167,6 +167,16 @@ export function openNovaApi(
 				const next = vms[stoppedVmsPerPage - 1]?.id;
 				return { vms, ...(next && { next }) };
 			}),
+		readLifetimes: (sinceMs) =>
+			read(() =>
+				nova.vms
+					.filter(({ host }) => isListed(host) && !nova.omitsVms)
+					.map(({ id, project = null, createdAt, deletedAt }) => {
+						const until = deletedAt === null ? null : msOf(deletedAt);
+						return { id, project, from: msOf(createdAt), until };
+					})
+					.filter(({ until }) => (until ?? Infinity) >= sinceMs),
+			),
 		readActions: (id) =>
 			requestAbout(
 				id,

@@ -107,6 +107,7 @@ export function createVirtualKv(
 		},
 		read: (key) => keys.get(key) ?? null,
 		readFolder: (folder) => [...keys.values()].filter(({ Key }) => Key.startsWith(folder)),
+		readKeys: (folder) => [...keys.keys()].filter((key) => key.startsWith(folder)).sort(),
 		readIndexOf: (prefix) =>
 			Math.max(
 				0,

@@ -51,6 +51,8 @@ export const inService: ServiceFlags = {
 
 export class VirtualNova {
 	readonly vms: VirtualVm[] = [];
+	/** What Keystone lists, by id. While this is empty, nobody asks Keystone. */
+	readonly projectNames = new Map<string, string>();
 	evacuations: Evacuation[] = [];
 	readonly migrations: VirtualMigration[] = [];
 	recordCount = 0;
@@ -250,7 +252,7 @@ export class VirtualNova {
 	/** Nova deletes the copy that it knows of, and the records of the VM's evacuations. */
 	deleteVm(vm: VirtualVm): void {
 		vm.copies.delete(vm.host);
-		[vm.state, vm.task] = ['deleted', null];
+		[vm.state, vm.task, vm.deletedAt] = ['deleted', null, this.clockSeconds];
 		this.evacuations = this.evacuations.filter((evacuation) => evacuation.vm !== vm);
 		this.cloud.journal.emit('change', vm.host);
 	}

@@ -38,6 +38,8 @@ export class VirtualVm {
 	/** In seconds by Nova's clock, as are the times of its actions. */
 	updatedAt: number;
 	arrivedAt: number;
+	readonly createdAt: number;
+	deletedAt: number | null = null;
 	/** Newest first. */
 	readonly actions: VmAction[];
 	/** By request, what the destination of an evacuation has logged. */
@@ -51,6 +53,7 @@ export class VirtualVm {
 
 	constructor(id: string, host: string, at: number) {
 		[this.id, this.name, this.host, this.updatedAt, this.arrivedAt] = [id, id, host, at, at];
+		this.createdAt = at;
 		this.actions = [{ name: 'create', user: 'owner', at }];
 		this.copies.set(host, { isBroken: false });
 	}

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Outage } from '#checks/report/history/outages.ts';
 import { acknowledge } from '#cli/operate/acknowledge.ts';
+import type { vmHistoryOf } from '#cli/operate/history/vms.ts';
 import { history } from '#cli/operate/history.ts';
 import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
-import type { vmHistoryOf } from '#cli/operate/vm-history.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { startCloud } from './operated-cloud.ts';
 
@@ -90,6 +90,44 @@ test('an evacuation is recorded with the host on which each VM ran again', async
 	assert.equal((await story.readOutages()).length, 1);
 });
 
+test('Masakari is credited with a VM that its owner has locked, once another VM has shown its user', async () => {
+	const story = await startWatchedCloud({ hostCount: 6 });
+	const { nova } = story.cloud;
+	for (const vm of story.own) requestOnVm(nova, vm, 'lock', 'owner');
+	story.cloud.machine('n01').fail('hung', 20);
+	await story.wait(600);
+	assert.match((await story.run(history, '--vms')).text, /user masakari, which may be Masakari/);
+	story.cloud.machine('n06').stopFor('hung', Infinity);
+	await story.wait(600);
+	assert.deepEqual(
+		(await story.readVms('n01')).vms.map(({ by }) => by),
+		['masakari', 'masakari'],
+	);
+});
+
+test("an evacuation that meets owners' requests blames no owner for what Masakari has done", async () => {
+	const story = await startWatchedCloud({ vmCount: 3 });
+	const { nova } = story.cloud;
+	const [started = assert.fail(), stopped = assert.fail(), deleted = assert.fail()] = story.own;
+	requestOnVm(nova, started, 'stop', 'owner');
+	story.cloud.machine('n01').fail('hung', 120);
+	await story.wait(125);
+	requestOnVm(nova, started, 'start', 'owner');
+	requestOnVm(nova, stopped, 'stop', 'owner');
+	requestOnVm(nova, deleted, 'delete', 'owner');
+	await story.wait(900);
+	const { vms: rows } = await story.readVms();
+	const endOf = ({ id }: { id: string }) => {
+		const { state, ran_on, by } = rows.find((row) => row.id === id) ?? {};
+		return [state, ran_on, by];
+	};
+	assert.deepEqual(story.own.map(endOf), [
+		['stopped-by-owner', null, 'masakari'],
+		['running', stopped.host, 'masakari'],
+		['running', deleted.host, 'masakari'],
+	]);
+});
+
 test('each VM of a rack that has lost its power is recorded once', async () => {
 	const story = await startWatchedCloud({ hostCount: 12 });
 	for (const host of ['n01', 'n02', 'n03']) story.cloud.machine(host).fail('off', 20);
@@ -135,6 +173,15 @@ test('the VMs of a host that was only cut off do not count as down', async () =>
 	story.cloud.networks.cut('n01', 20, 70);
 	await story.wait(1200);
 	assert.deepEqual([story.truth, (await story.readVms()).total], [[], { vms: 0, seconds: 0 }]);
+});
+
+test('the VMs of a host that is held without its storage count as cut off', async () => {
+	const story = await startWatchedCloud({ fencing: 'verify' });
+	story.cloud.networks.cut('n01', 20, 420, ['storage']);
+	await story.wait(700);
+	const { total, doubtful, cut_off: cutOff } = await story.readVms();
+	assert.deepEqual([total.vms, doubtful.vms, cutOff.vms], [0, 0, 2]);
+	assert.ok(Math.abs(cutOff.seconds / 2 - 400) <= maxDetectionSeconds, `${cutOff.seconds} s`);
 });
 
 test('the VMs of hosts that are held behind a failed switch only may be down', async () => {

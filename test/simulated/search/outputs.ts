@@ -50,6 +50,7 @@ function rowOf(name: string, lines: readonly string[]): HostInOutputs['row'] {
 function readDowntime(kv: VirtualKv, { world }: Plan): DowntimeRecord[] {
 	const stored = kv
 		.readFolder(downtimeFolder)
+		.filter(({ Key }) => Key !== downtimeFolder)
 		.map((entry): [string, DowntimeRecord] => [
 			entry.Key.slice(downtimeFolder.length),
 			parseEntry(entry, parseDowntimeRecord),

@@ -19,6 +19,7 @@ export function interceptKv(
 		readAll: wrap('readAll', kv.readAll),
 		read: wrap('read', kv.read),
 		readFolder: wrap('readFolder', kv.readFolder),
+		readKeys: wrap('readKeys', kv.readKeys),
 		readIndexOf: wrap('readIndexOf', kv.readIndexOf),
 		putCas: wrap('putCas', kv.putCas),
 		deleteCas: wrap('deleteCas', kv.deleteCas),

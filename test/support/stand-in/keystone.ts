@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { valueAt } from '../servers/raw-request.ts';
 import { type ApiRequest, type ApiResponse, findRoute, timeText } from './http.ts';
+import { projectId } from './nova/fields.ts';
 
 export interface User {
 	/** It is also the user's id. */
@@ -134,6 +135,7 @@ export class Keystone extends EventEmitter<{ credential: ['created' | 'deleted']
 
 	readonly #routes: Readonly<Record<string, Handler>> = {
 		'GET /v3/auth/tokens': (user) => ({ json: { token: this.#tokenFields(user) } }),
+		'GET /v3/projects': () => ({ json: { projects: [{ id: projectId, name: 'demo' }] } }),
 		'GET /v3/users/*/application_credentials': (user, { query }) => {
 			const found = this.credentials.filter(
 				({ name, user: owner }) => owner === user && name === (query.get('name') ?? name),

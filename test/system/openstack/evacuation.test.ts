@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import type { vmHistoryOf } from '#cli/operate/vm-history.ts';
+import type { vmHistoryOf } from '#cli/operate/history/vms.ts';
 import { runCli } from '#test/support/clusters/holds.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { healthyPipelinePattern } from '#test/support/findings.ts';

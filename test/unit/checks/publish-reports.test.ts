@@ -1,10 +1,8 @@
-/** Tests what the keys that only report cost a cycle, and how long the records of downtime are kept. */
+/** Tests what the keys that only report cost a cycle. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type DowntimeRecord, downtimeLimits } from '#checks/model/downtime.ts';
 import { publishReports } from '#checks/pipeline/publish-reports.ts';
-import { outdatedRecords } from '#checks/report/downtime/records.ts';
 import { runCheckCycle } from '#core/cycle/cycle.ts';
 import { createSandbox, type Sandbox, throwConsulTimeout } from '#test/support/memory/sandbox.ts';
 import { hostNames, withSameHealth } from '#test/support/memory/world.ts';
@@ -50,20 +48,4 @@ test('with a slow Consul, each cycle writes only a part of the keys', async () =
 	for (let isPending = true; isPending; counts.push(sandbox.kv.readFolder('status/').length))
 		({ isPending } = await publishIn(sandbox));
 	assert.deepEqual(counts, [31, 62, 93, 100]);
-});
-
-test('closed records go after their time, or the oldest first if they are too large; open ones stay', () => {
-	const { retentionMs, maxBytes } = downtimeLimits;
-	const recordOf = (at: number, closed_at?: number, bytes = 0): DowntimeRecord => {
-		const vms = [{ id: 'a', name: 'x'.repeat(bytes) }];
-		return { version: 1, host: 'n1', at, ...(closed_at && { closed_at }), vms };
-	};
-	const outdatedOf = (records: Record<string, DowntimeRecord>) => [
-		...outdatedRecords(new Map(Object.entries(records)), retentionMs + 5),
-	];
-	assert.deepEqual(outdatedOf({ open: recordOf(1), old: recordOf(2, 3), kept: recordOf(2, 6) }), [
-		'old',
-	]);
-	const large = (at: number) => recordOf(at, 10, maxBytes * 0.4);
-	assert.deepEqual(outdatedOf({ open: recordOf(1), a: large(7), b: large(8), c: large(9) }), ['a']);
 });

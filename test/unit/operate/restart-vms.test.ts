@@ -154,7 +154,7 @@ for (const [selectors, expected] of [
 	[{ vm: ['web'] }, /several VMs .* a-1, b-2/],
 	[{ vm: [''] }, /no listed VM/],
 	[{ except: ['wbe'] }, /--except wbe: no listed VM/],
-	[{ project: ['shop'] }, /openstack project show/],
+	[{ project: ['shop'] }, /no listed VM has a project with this id or name/],
 ] as const) {
 	test(`the selection ${JSON.stringify(selectors)} gives ${expected}`, () => {
 		if (expected instanceof RegExp) assert.throws(() => selectVms(selectors, candidates), expected);
@@ -183,7 +183,7 @@ test("vms prints no control character of a VM's name, project or fault", async (
 	sandbox.nova.vms = { n1: [{ ...vm, status: 'ERROR', fault: text }] };
 	await sandbox.runCycles(1);
 	const output = await runOperatorCommand(sandbox, 'vms');
-	assert.match(output, /^"a \[2J 1m \\u202eb" +a \[2J/m);
+	assert.match(output, /^"a \[2J 1m \\u202eb" +"a \[2J/m);
 	const json = await runOperatorCommand(sandbox, 'vms', '--json');
 	assert.equal(JSON.parse(json).vms[0].id, 'id-a');
 	assert.doesNotMatch((output + json).replaceAll('\n', ''), /\p{Cc}/u);

@@ -5,7 +5,11 @@ import type { VmAction } from '#core/model/openstack.ts';
 import { recoverySince } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
-import { type ActionLog, hasMasakariEvacuated } from '#core/vms/decide/action-log.ts';
+import {
+	type ActionLog,
+	hasMasakariEvacuated,
+	isStopAfterEvacuation,
+} from '#core/vms/decide/action-log.ts';
 import type { Actor, DowntimeEnd, DowntimeRecord, RecordedVm } from '../../model/downtime.ts';
 
 type Records = Pick<World, 'stored' | 'settings'>;
@@ -26,6 +30,11 @@ export const awaitsActor = (vm: RecordedVm, { is_doubtful }: DowntimeRecord): vm
 const isWithin = (at: EpochMs, first = Infinity, last = first) =>
 	at >= first - timersMs.clockSkew && at <= last + 3 * timersMs.clockSkew;
 
+/** Masakari locks a VM for its evacuation, which shows that it has acted. It cannot lock one that is locked already. */
+const isLockedIn = (log: ActionLog) =>
+	log.find(({ name, hasFailed }) => ['lock', 'unlock'].includes(name) && !hasFailed)?.name ===
+	'lock';
+
 /** `log` begins with `action`. */
 function actorOf(
 	{ name, user, at = 0 }: VmAction,
@@ -35,14 +44,25 @@ function actorOf(
 	{ stored, settings }: Records,
 ): Actor {
 	if (user === null) return 'unknown';
+	// Masakari stops a VM after its evacuation if the VM was not `ACTIVE` before, or had a task.
+	const isOfEvacuation = name === 'evacuate' || isStopAfterEvacuation(log, 0);
+	if (isOfEvacuation && hasMasakariEvacuated(log, 1)) return 'masakari';
 	if (vm.end.state === 'running') {
-		if (name === 'evacuate' && hasMasakariEvacuated(log, 1)) return 'masakari';
 		if (name !== 'evacuate' && isWithin(at, vm.tried_at))
 			return settings.startsVms ? 'start_vms' : 'evacuate_vms';
 		const rounds = recoverySince(record.at, record.host, stored)?.record.auto_evacuation;
 		if (isWithin(at, rounds?.first_request_at, rounds?.last_request_at)) return 'evacuate_vms';
 	}
+	if (isOfEvacuation && isLockedIn(log)) return 'unknown';
 	return log.findLast((action) => action.name === 'create')?.user === user ? 'owner' : 'user';
+}
+
+/** Returns who has ended a VM's downtime. The evacuations of other VMs may have shown which user is Masakari's. */
+export function actorFinderOf(records: readonly DowntimeRecord[]): (end: DowntimeEnd) => Actor {
+	const ends = records.flatMap(({ vms }) => vms.flatMap(({ end }) => end ?? []));
+	const masakariUsers = new Set(ends.flatMap(({ by, user }) => (by === 'masakari' && user) || []));
+	return ({ by = 'unknown', user = '' }) =>
+		by === 'unknown' && masakariUsers.has(user) ? 'masakari' : by;
 }
 
 /** Returns the VM with what its log shows. `log` is null if Nova will not show it. */
@@ -63,7 +83,8 @@ export function withActor(
 	);
 	const action = log?.[index];
 	if (!log || !action) {
-		const isResumed = log !== null && isRunning && end.on === undefined;
+		// Every VM's log has an action, so an empty one shows nothing.
+		const isResumed = !!log?.length && isRunning && end.on === undefined;
 		return { ...vm, end: { ...end, by: isResumed ? 'host' : 'unknown' } };
 	}
 	// Nova dates the end of an action since Queens. A VM that is given up counts only until the request.

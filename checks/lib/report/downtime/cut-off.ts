@@ -11,7 +11,7 @@ import { isRedundantPath } from '#core/model/storage-paths.ts';
 import { wasRunning } from '#core/model/vm-condition.ts';
 import type { DowntimeEnd, DowntimeRecord, DowntimeRecords } from '../../model/downtime.ts';
 import { isInService, minLossSeconds } from '../findings/hosts/lost-networks.ts';
-import { nameOfRecord } from './records.ts';
+import { nameOfCutOffRecord } from './record-names.ts';
 
 const listingIntervalMs = 300_000;
 
@@ -64,7 +64,7 @@ export function currentCutOffRecords(records: DowntimeRecords, hosts: CutOffHost
 		const at = Math.max(since, lastEnds.get(host) ?? 0);
 		const flags = { is_doubtful: true, is_incomplete: true };
 		const record = { version: 1, host, at, cut_off: { networks }, ...flags, vms: [] } as const;
-		current.set(nameOfRecord(`${host}-cut-off`, at), record);
+		current.set(nameOfCutOffRecord(host, at), record);
 	}
 	return current;
 }

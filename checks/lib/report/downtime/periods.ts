@@ -8,6 +8,8 @@ export interface DownPeriod {
 	/** The host whose outage has begun the period, and when. */
 	readonly host: string;
 	readonly from: EpochMs;
+	/** The record of that outage. */
+	readonly outage: DowntimeRecord;
 	/** Null while the VM is down. */
 	readonly until: EpochMs | null;
 	/** `unknown`: the VM was down when its list was deleted, after `acknowledge` or `forget`. */
@@ -46,6 +48,7 @@ export function periodsOf(record: DowntimeRecord): DownPeriod[] {
 				vm,
 				host,
 				from: vm.down_at ?? at,
+				outage: record,
 				until: seenAt ?? closed_at,
 				state: end?.state ?? (closed_at === null ? 'down' : 'unknown'),
 				on: end?.state === 'running' ? (end.on ?? host) : null,
@@ -56,6 +59,10 @@ export function periodsOf(record: DowntimeRecord): DownPeriod[] {
 	});
 }
 
+/** Whether the outage has stopped a VM, or may have. */
+export const mayHaveStoppedVms = (record: DowntimeRecord): boolean =>
+	periodsOf(record).length > 0 || (!!record.is_incomplete && !record.is_doubtful);
+
 /** Returns one period for two that overlap. It ends as the second does, unless only the first has a known end. */
 function joined(first: DownPeriod, second: DownPeriod, ofSecond: DowntimeRecord): DownPeriod {
 	const isFirstLater = first.vm.end && (first.until ?? 0) > (second.until ?? Infinity);
@@ -63,6 +70,7 @@ function joined(first: DownPeriod, second: DownPeriod, ofSecond: DowntimeRecord)
 		...(isFirstLater ? first : second),
 		host: first.host,
 		from: first.from,
+		outage: first.outage,
 		isCertain: first.isCertain || second.isCertain,
 		isPlanned: first.isPlanned && (second.isPlanned || isMomentary(ofSecond)),
 	};
@@ -88,13 +96,24 @@ export function downPeriodsIn(records: Iterable<DowntimeRecord>): DownPeriod[] {
 	return periods.sort((a, b) => b.from - a.from || a.vm.name.localeCompare(b.vm.name));
 }
 
-/** Returns the periods in which VMs ran on a host that lacked a network. `periodsOf` has none of them. */
-export const cutOffPeriodsOf = ({ host, at, closed_at, cut_off, vms }: DowntimeRecord) =>
-	(cut_off ? vms : []).map(
-		(vm): DownPeriod => ({
-			...{ vm, host, from: vm.down_at ?? at, until: vm.end?.at ?? closed_at ?? null },
-			state: vm.end?.state ?? (closed_at === undefined ? 'down' : 'running'),
-			on: vm.end?.on ?? null,
-			...{ isCertain: true, isPlanned: false, isCutOff: true },
-		}),
-	);
+/**
+ * Returns the periods in which VMs ran on a host that lacked a network. `periodsOf` has none of them. A host
+ * that has lost its storage counts as failed, so while it is held, its VMs are in the record of that failure.
+ */
+export function cutOffPeriodsOf(record: DowntimeRecord): DownPeriod[] {
+	const { host, at, back_at, closed_at, cut_off, lacked_network, is_doubtful, vms } = record;
+	if (!cut_off && !(lacked_network && is_doubtful && !isMomentary(record))) return [];
+	const endedAt = back_at ?? closed_at;
+	return vms
+		.filter(({ has_stopped }) => !has_stopped)
+		.map((vm) => {
+			// Nova confirms that a VM runs only minutes after its host's return.
+			const end = vm.end && vm.end.at <= (back_at ?? Infinity) ? vm.end : undefined;
+			return {
+				...{ vm, host, outage: record, from: vm.down_at ?? at, until: end?.at ?? endedAt ?? null },
+				state: end?.state ?? (endedAt === undefined ? 'down' : 'running'),
+				on: end?.on ?? null,
+				...{ isCertain: true, isPlanned: false, isCutOff: true },
+			};
+		});
+}

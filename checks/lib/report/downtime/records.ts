@@ -1,9 +1,8 @@
-/** Copies the lists of VMs into the records of downtime, and decides which records are deleted. */
+/** Copies the lists of VMs into the records of downtime. */
 
 import type { EpochMs } from '#core/base/time.ts';
-import { timeText } from '#core/messages/text.ts';
 import { isUpNowhere } from '#core/model/health.ts';
-import { escapeForKey } from '#core/model/names.ts';
+import { isManagementName } from '#core/model/names.ts';
 import { recoverySince, vmLists } from '#core/model/stored-vm-lists.ts';
 import {
 	asListedVm,
@@ -15,18 +14,14 @@ import {
 } from '#core/model/vm-list.ts';
 import type { Stored } from '#core/model/world.ts';
 import { wasPoweredOff } from '../../messages/recovery-summary.ts';
-import {
-	type DowntimeEnd,
-	type DowntimeRecord,
-	type DowntimeRecords,
-	downtimeLimits,
-	type RecordedVm,
+import type {
+	DowntimeEnd,
+	DowntimeRecord,
+	DowntimeRecords,
+	RecordedVm,
 } from '../../model/downtime.ts';
 import { isFenced } from '../answers/down-vms.ts';
-
-/** The names sort by time: `20261122T120000Z-n1/`. The manual has that form, with its slash. */
-export const nameOfRecord = (host: string, at: EpochMs): string =>
-	`${timeText(at).replace(/[-:]/g, '')}-${escapeForKey(host)}/`;
+import { nameOfRecord } from './record-names.ts';
 
 function endOf({ state, on }: ListedVm, last: DowntimeEnd | undefined, seenAt: EpochMs) {
 	// A VM that is down again was not really back: Nova's status was outdated, or Masakari has stopped it.
@@ -43,6 +38,15 @@ function showsStop(vm: ListedVm, list: VmList): boolean {
 	// Its owner has given it up while its host was down.
 	const isGivenUp = vm.state === 'deleted' || vm.state === 'stopped-by-owner';
 	return isGivenUp && list.back_at === undefined && !list.is_doubtful;
+}
+
+/** Whether Consul has the host up on one network, and down on another than the management network. */
+function lacksNetwork(host: string, { snapshots }: Stored): boolean {
+	const networksWith = (health: 'up' | 'down') =>
+		Object.keys(snapshots).filter(
+			(network) => snapshots[network]?.value[health][host] !== undefined,
+		);
+	return networksWith('up').length > 0 && !networksWith('down').every(isManagementName);
 }
 
 function recordOf(
@@ -87,6 +91,9 @@ function recordOf(
 	const isReported = isOwnIncident && incident.state === 'notified';
 	// Heartbeats cast no doubt on a failure of only some networks, because such a host goes on sending them.
 	const isDoubtful = list.is_doubtful && !(isReported && !isUpNowhere(incident.vector));
+	const hasLackedNetwork =
+		isDoubtful &&
+		(last?.lacked_network || (list.back_at === undefined && lacksNetwork(host, stored)));
 	return {
 		version: 1,
 		host,
@@ -94,6 +101,7 @@ function recordOf(
 		...(list.back_at !== undefined && { back_at: list.back_at }),
 		...(list.is_planned && { is_planned: true }),
 		...(isDoubtful && { is_doubtful: true }),
+		...(hasLackedNetwork && { lacked_network: true }),
 		...(isReported && { is_reported: true }),
 		...(awaitsListing(list) && { is_incomplete: true }),
 		vms: [...vms.values()],
@@ -114,17 +122,4 @@ export function withCurrentLists(
 		updated.set(name, recordOf(host, list, records.get(name), world));
 	}
 	return updated;
-}
-
-/** Returns the names of the closed records that exceed `downtimeLimits`. The oldest go first. */
-export function outdatedRecords(records: DowntimeRecords, now: EpochMs): Set<string> {
-	const newestFirst = [...records].sort(([, a], [, b]) => b.at - a.at);
-	let bytes = 0;
-	const outdated = newestFirst.filter(([, record]) => {
-		const { closed_at } = record;
-		bytes += JSON.stringify(record).length;
-		if (closed_at === undefined) return false;
-		return bytes > downtimeLimits.maxBytes || now - closed_at > downtimeLimits.retentionMs;
-	});
-	return new Set(outdated.map(([name]) => name));
 }

@@ -23,7 +23,8 @@ import { masakariWaitAdvice } from '../../messages/evacuations.ts';
 import { wasPoweredOff } from '../../messages/recovery-summary.ts';
 import type { DowntimeRecord } from '../../model/downtime.ts';
 import { currentOutageOf } from '../answers/outage.ts';
-import { matchDowntime, mayHaveStoppedVms, type StoppedVms, stoppedVmsOf } from './stopped-vms.ts';
+import { mayHaveStoppedVms } from '../downtime/periods.ts';
+import { matchDowntime, type StoppedVms, stoppedVmsOf } from './stopped-vms.ts';
 import {
 	type CurrentHold,
 	datedEvents,

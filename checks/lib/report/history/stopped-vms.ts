@@ -1,7 +1,7 @@
 /** Adds to the outages what the records of downtime know: which VMs each has stopped, and the outages that have no other record. */
 
 import type { DowntimeRecord } from '../../model/downtime.ts';
-import { downPeriodsIn, isMomentary, periodsOf } from '../downtime/periods.ts';
+import { downPeriodsIn, isMomentary, mayHaveStoppedVms, periodsOf } from '../downtime/periods.ts';
 
 /** The VMs of one outage. Other tools rely on its keys. */
 export interface StoppedVms {
@@ -27,10 +27,6 @@ export function stoppedVmsOf(record: DowntimeRecord): StoppedVms | null {
 		running_after_seconds: isOver ? Math.round((Math.max(...ends) - record.at) / 1000) : null,
 	};
 }
-
-/** Whether the outage has stopped a VM, or may have. */
-export const mayHaveStoppedVms = (record: DowntimeRecord): boolean =>
-	periodsOf(record).length > 0 || (!!record.is_incomplete && !record.is_doubtful);
 
 /** The time in which a host was down. `end` is Infinity while it is. */
 interface Span {

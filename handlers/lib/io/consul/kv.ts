@@ -61,6 +61,8 @@ export interface Kv {
 	readAll(): Promise<{ readonly entries: readonly KvEntry[]; readonly index: number }>;
 	read(key: string): Promise<KvEntry | null>;
 	readFolder(folder: string): Promise<readonly KvEntry[]>;
+	/** Lists the keys below a folder, without their values. */
+	readKeys(folder: string): Promise<readonly string[]>;
 	/** Returns the index of the last write or deletion of any key that begins with `prefix`. */
 	readIndexOf(prefix: string): Promise<number>;
 	/** Check-and-set; index 0 only creates. Returns false if another writer changed the key first. */
@@ -198,6 +200,10 @@ export function openKv(consul: Consul, prefix: string): Kv {
 		readFolder: async (folder) => {
 			const path = kvPath(folder, '?recurse&consistent');
 			return entriesOf((await call({ method: 'GET', path, maxBytes: maxStoreBytes })).json());
+		},
+		readKeys: async (folder) => {
+			const { json } = await call({ method: 'GET', path: kvPath(folder, '?keys&consistent') });
+			return parseKeyNames(json(), '/v1/kv').map((key) => key.slice(prefix.length + 1));
 		},
 		readIndexOf: async (start) =>
 			consulIndexOf((await call({ method: 'GET', path: namesPath(start) })).response),

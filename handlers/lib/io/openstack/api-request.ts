@@ -18,6 +18,8 @@ export interface Authorization {
 	readonly endpoint: string;
 	/** Nova's endpoint with the version; null if the catalog has none. */
 	readonly nova?: string | null;
+	/** Keystone's endpoint with the version. */
+	readonly identity?: string;
 	readonly headers: Readonly<Record<string, string>>;
 	/** The token's roles in lower case, if they are known. */
 	readonly roles?: readonly string[] | undefined;

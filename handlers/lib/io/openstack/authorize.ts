@@ -100,6 +100,7 @@ export function openAuthorize(
 		return {
 			endpoint,
 			nova,
+			identity: cloud.authUrl,
 			headers: { 'X-Auth-Token': token },
 			roles,
 			...(cinder && { cinder }),

@@ -10,10 +10,12 @@ import { knownTopLevelKeys } from './stored-keys.ts';
 export const statusFolder = 'status/';
 /** One key for each outage of a host, with the times at which its VMs were down. */
 export const downtimeFolder = 'downtime/';
-/** The lock of the controller that writes both folders. */
+/** The names of Keystone's projects. */
+export const projectsFolder = 'projects/';
+/** The lock of the controller that writes `status/` and `downtime/`. */
 export const writerKey = 'status-writer/';
 
-const reportFolders = [statusFolder, downtimeFolder];
+const reportFolders = [statusFolder, downtimeFolder, projectsFolder];
 
 export const isInReportFolder = (key: string): boolean =>
 	reportFolders.some((folder) => key.startsWith(folder));

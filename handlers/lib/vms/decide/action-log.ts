@@ -67,6 +67,10 @@ function follows(log: ActionLog, index: number, name: string, withinMs: number):
 	return previous?.name === name && previous.user === user && at - (previous.at ?? 0) <= withinMs;
 }
 
+/** Whether the action at `index` is a stop by the user who has just evacuated the VM, as Masakari sends it. */
+export const isStopAfterEvacuation = (log: ActionLog, index: number): boolean =>
+	log[index]?.name === 'stop' && follows(log, index, 'evacuate', moveToStopMs);
+
 /** Returns why a VM does not run, or null if nobody has stopped it since its last start. */
 export function stopCauseIn(log: ActionLog, outageAt: EpochMs): StopCause | null {
 	let found: 'nova' | null = null;

@@ -3,12 +3,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withServicesForAlerts } from '#checks/events/nova-services.ts';
 import { hostReportsOf } from '#checks/report/status/host-report.ts';
-import { readCurrentDowntime } from '#checks/stored-downtime.ts';
+import { readLastEndedDowntime, readRecentDowntime } from '#checks/stored-downtime.ts';
+import { readStoredProjectNames } from '#checks/stored-projects.ts';
 import { ConsulError, InputError, messageOf, UsageError } from '#core/base/errors.ts';
 import { isLastKnownFailed } from '#core/decide/host/state.ts';
 import { plan } from '#core/decide/plan.ts';
 import { allowManyListeners } from '#core/io/clock.ts';
 import { timeText } from '#core/messages/text.ts';
+import { vmLists } from '#core/model/stored-vm-lists.ts';
+import type { World } from '#core/model/world.ts';
 import { type Call, defineCommand, type Result } from '../../cli/command.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
 import type { Arguments, Options, Values } from '../../cli/options.ts';
@@ -41,6 +44,22 @@ async function readStatusJson(operator: OperatorContext): Promise<Result> {
 
 type StatusOptions = Values<typeof options>;
 
+async function readForText({ kv }: OperatorContext, world: World) {
+	const { downtime, error } = await readLastEndedDowntime(kv, world);
+	return { downtime, downtimeError: error };
+}
+
+/** An open page reads these every few seconds. Older outages are on it only as long as KV has their timelines. */
+const maxRecordsOnPage = 40;
+
+async function readForPage(operator: OperatorContext, world: World) {
+	const [{ downtime, error }, projects] = await Promise.all([
+		readRecentDowntime(operator.kv, world, maxRecordsOnPage),
+		vmLists(world.stored).length > 0 ? readStoredProjectNames(operator) : new Map<string, string>(),
+	]);
+	return { downtime, downtimeError: error, projects };
+}
+
 /**
  * Reads the status for people. If the hub cannot be read, the error says that protection is unknown,
  * because the controllers may still be working.
@@ -72,8 +91,8 @@ async function readStatus(call: Call, values: StatusOptions): Promise<StatusRead
 			world.now,
 			Math.max(0, ...failures),
 		);
-		const { downtime } = await readCurrentDowntime(operator.kv, world);
-		return { plan: currentPlan, extraFindings: findings, kvPrefix, capacity, checks, downtime };
+		const records = await (values.html === undefined ? readForText : readForPage)(operator, world);
+		return { plan: currentPlan, extraFindings: findings, kvPrefix, capacity, checks, ...records };
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
 		throw new ConsulError(

@@ -1,8 +1,10 @@
 /** `hostmonitor vms`: lists the VMs that are down after the outage of a host. */
 
 import { unservedVmsText } from '#checks/messages/lost-network.ts';
+import { type ProjectNames, projectNamerOf } from '#checks/model/project-names.ts';
 import { countDownVms, countedVmOf, downVmCountText } from '#checks/report/answers/down-vms.ts';
 import { unservedVmsOf } from '#checks/report/findings/vms/unserved-vms.ts';
+import { readStoredProjectNames } from '#checks/stored-projects.ts';
 import { InputError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { liveViews } from '#core/decide/host/state.ts';
@@ -33,13 +35,14 @@ import { otherVmLines, printable, type VmNamer, vmNamerFor, whyDownText } from '
 const readingLimitSeconds = 120;
 
 /** One VM in `vms --json`. Other tools rely on its keys. */
-export function describeVm(down: DownVm, world: World) {
+export function describeVm(down: DownVm, world: World, projects: ProjectNames) {
 	const { vm, of } = down;
 	const since = vm.since ?? of.list.at;
 	return {
 		id: vm.id,
 		name: vm.name,
 		project: vm.project ?? null,
+		project_name: projects.get(vm.project ?? '') ?? null,
 		host: vm.on ?? of.list.name,
 		failed_host: of.facts.host,
 		down_since: timeText(since),
@@ -113,10 +116,15 @@ function headline(
 	return hasAcknowledged ? 'Only acknowledged VMs may be down.' : 'No VM is down.';
 }
 
-function vmTable(vms: readonly ReturnType<typeof describeVm>[], nameOf: VmNamer): Output {
+function vmTable(
+	vms: readonly ReturnType<typeof describeVm>[],
+	nameOf: VmNamer,
+	projects: ProjectNames,
+): Output {
+	const projectNameOf = projectNamerOf(projects);
 	const rows = vms.map((vm) => [
 		nameOf(vm),
-		printable(vm.project ?? '-'),
+		projectNameOf(vm.project),
 		printable(vm.host),
 		compactDurationText(vm.down_seconds),
 		vm.state,
@@ -154,7 +162,9 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 			names.includes(of.facts.host) ||
 			names.includes((vm.on ?? of.list.name).toLowerCase()),
 	);
-	const vms = down.map((one) => describeVm(one, world));
+	// Keystone is not asked, because it may have failed with the hosts.
+	const projects = down.length > 0 ? await readStoredProjectNames(operator) : new Map();
+	const vms = down.map((one) => describeVm(one, world, projects));
 	const unreadable = unreadableVmKeys(world).map(
 		({ key, error }) => `\n${operator.config.kvPrefix}/${key}: ${error}`,
 	);
@@ -194,7 +204,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 					gaps,
 					acknowledged,
 				],
-				vmTable(vms, vmNamerFor(hosts)),
+				vmTable(vms, vmNamerFor(hosts), projects),
 				unservedVmsText(unserved) || [],
 				otherVmLines(hosts),
 				needsOperator

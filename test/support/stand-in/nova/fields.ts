@@ -12,7 +12,7 @@ import {
 } from './state.ts';
 
 /** The project of all VMs. */
-const projectId = '0123456789abcdef0123456789abcdef';
+export const projectId = '0123456789abcdef0123456789abcdef';
 
 export const vmStates = {
 	ACTIVE: 'active',
@@ -53,6 +53,7 @@ export const serverFields = (server: Server) => ({
 	status:
 		server.task === 'rebooting_hard' && server.status === 'ACTIVE' ? 'HARD_REBOOT' : server.status,
 	updated: `${timeText(server.updatedAt).slice(0, 19)}Z`,
+	created: '2026-01-01T00:00:00Z',
 	image: server.imageId === null ? '' : { id: server.imageId },
 	flavor: server.flavor,
 	metadata: server.metadata,

@@ -276,6 +276,7 @@ test('a token is requested once, returned with the endpoints and the TLS files, 
 	assert.deepEqual(shown, {
 		endpoint: 'http://m:15868/v1',
 		nova: 'http://nova/v2.1',
+		identity: cloudAt(standIn.keystoneUrl).authUrl,
 		roles: ['admin'],
 		volumes: null,
 		headers: { 'X-Auth-Token': 't1' },

@@ -102,7 +102,9 @@ export interface PageVm {
 	readonly name: string;
 	/** `name` is cut, and the search needs all of it. */
 	readonly fullName: string;
+	/** Its name, or else its id. */
 	readonly project: string;
+	readonly projectId: string;
 	readonly state: ListedVm['state'];
 	/** The id of the host whose outage has stopped it. */
 	readonly host: string;

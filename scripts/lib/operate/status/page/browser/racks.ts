@@ -68,8 +68,9 @@ export function matchingVms({ downVms }: PageCloud): PageVm[] {
 	// A short query, such as a host's number, occurs in most ids.
 	const isIdOf = (id: string) => id === query || (query.length >= 8 && id.startsWith(query));
 	return downVms.filter(
-		({ id, fullName, project, host }) =>
-			[id, project.toLowerCase()].some(isIdOf) ||
+		({ id, fullName, project, projectId, host }) =>
+			[id, projectId.toLowerCase()].some(isIdOf) ||
+			(project !== projectId && project !== '-' && project.toLowerCase().includes(query)) ||
 			[fullName.toLowerCase(), host].some((name) => name.includes(query)),
 	);
 }

@@ -1,0 +1,112 @@
+/**
+ * `history --by-project` agrees with what has really happened in a month of a simulated cloud. The quiet days
+ * between its faults take nearly all of the CPU time, so a day lasts five minutes unless `DAY_SECONDS=86400` is set.
+ */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { updateProjectNames } from '#checks/stored-projects.ts';
+import type { ProjectHistory } from '#cli/operate/history/projects.ts';
+import { history } from '#cli/operate/history.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
+import { status } from '#cli/operate/status/command.ts';
+import { vms } from '#cli/operate/vms/list-command.ts';
+import { afterReboot, startCloud } from './operated-cloud.ts';
+
+const daySeconds = Number(process.env['DAY_SECONDS'] ?? 300);
+const projects = ['bank', 'shop', 'lab'];
+
+test("each project's minutes of a month are within 5 % of the truth", async (t) => {
+	const { cloud, run, wait } = await startCloud({
+		hostCount: 12,
+		otherSettings: { start_vms: 'auto' },
+	});
+	const { nova, time, networks, engine } = cloud;
+	[cloud.scheduler.publishesReports, engine.waitSeconds] = [true, 180];
+	for (const name of projects) nova.projectNames.set(`id-of-${name}`, name);
+	const addVms = (host: string) => {
+		while (nova.vmsOn(host).length < projects.length) nova.addVm(host);
+		for (const [i, vm] of nova.vmsOn(host).entries()) vm.project ??= `id-of-${projects[i % 3]}`;
+	};
+	cloud.presentHosts.forEach(addVms);
+	const startOfDay = (day: number) => time.runUntil(60 + day * daySeconds);
+	await startOfDay(0);
+	const since = new Date(time.wallTimeMs).toISOString();
+
+	const truth = new Map(
+		projects.map((name) => [`id-of-${name}`, { down: 0, cut_off: 0, planned: 0, lifetime: 0 }]),
+	);
+	const [withoutTenant, inMaintenance] = [new Set<string>(), new Set<string>()];
+	const sampleSeconds = 2;
+	const sample = () => {
+		for (const { project = '', state, copies, host } of nova.vms) {
+			const seconds = truth.get(project);
+			if (!seconds || state === 'deleted') continue;
+			seconds.lifetime += sampleSeconds;
+			if (copies.size === 0) seconds[inMaintenance.has(host) ? 'planned' : 'down'] += sampleSeconds;
+			else if (withoutTenant.has(host)) seconds.cut_off += sampleSeconds;
+		}
+		time.after(sampleSeconds, sample);
+	};
+	time.after(sampleSeconds, sample);
+	const fail = (state: 'hung' | 'off', seconds: number, ...hosts: string[]) => {
+		for (const host of hosts) cloud.machine(host).stopFor(state, seconds);
+	};
+
+	await startOfDay(1);
+	fail('hung', Infinity, 'n01');
+	await startOfDay(4);
+	fail('hung', 25, 'n02');
+	await startOfDay(6);
+	nova.deleteVm(nova.vmsOn('n11')[0] ?? assert.fail());
+	nova.addVm('n11').project = 'id-of-lab';
+	await startOfDay(8);
+	fail('off', 1200, 'n04', 'n05', 'n06');
+	await startOfDay(16);
+	networks.cut('n08', time.seconds, time.seconds + 1000, ['tenant']);
+	withoutTenant.add('n08');
+	await wait(1000);
+	withoutTenant.clear();
+	await startOfDay(20);
+	await run(maintenance, 'n10 --for 1h --reason firmware');
+	inMaintenance.add('n10');
+	cloud.machine('n10').shutDown('off');
+	await wait(600);
+	cloud.machine('n10').enter('running');
+	await wait(200);
+	await run(restartVms, 'n10 --yes');
+	await startOfDay(24);
+	fail('hung', 25, 'n09');
+	await startOfDay(26);
+	fail('off', Infinity, 'n12');
+	await startOfDay(30);
+
+	t.diagnostic((await run(history, `--by-project --since ${since}`)).text);
+	const report: ProjectHistory = JSON.parse(
+		(await run(history, `--by-project --json --since ${since}`)).text,
+	);
+	assert.deepEqual([report.period.is_complete, report.no_percentage_because], [true, null]);
+	assert.deepEqual(report.projects.map((row) => row.project_name).sort(), projects.toSorted());
+	for (const row of report.projects) {
+		const real = truth.get(row.project ?? '') ?? assert.fail();
+		t.diagnostic(`${row.project_name}, really: ${JSON.stringify(real)}`);
+		for (const kind of ['down', 'cut_off', 'planned', 'lifetime'] as const) {
+			const error = Math.abs(Number(row[`${kind}_seconds`]) / real[kind] - 1);
+			assert.ok(
+				error <= (kind === 'lifetime' ? 0.001 : 0.05),
+				`${row.project_name}, ${kind}: ${row[`${kind}_seconds`]} s, really ${real[kind]} s`,
+			);
+		}
+	}
+});
+
+test('vms and the status page show the stored name of a project', async () => {
+	const { cloud, own, run, wait } = await afterReboot();
+	for (const vm of own) cloud.nova.update(vm, { project: 'id-of-bank' });
+	cloud.nova.projectNames.set('id-of-bank', 'the-bank');
+	cloud.scheduler.spawn(cloud.controller('c1'), 'masakari', updateProjectNames);
+	await wait(120);
+	assert.match((await run(vms)).text, / the-bank +n01 /);
+	assert.match((await run(status, '--html -')).text, /"project":"the-bank"/);
+});

@@ -1,0 +1,242 @@
+/** Tests the figures of `history --by-project`, the names of projects, the period of an answer, and `--csv`. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readNamedEventVms } from '#checks/events/event-vms.ts';
+import type { DowntimeRecord, RecordedVm } from '#checks/model/downtime.ts';
+import { nameOfRecord } from '#checks/report/downtime/record-names.ts';
+import { readStoredProjectNames, updateProjectNames } from '#checks/stored-projects.ts';
+import { plainText } from '#cli/cli/output.ts';
+import { dispatch } from '#cli/main.ts';
+import { selectVms } from '#cli/operate/restart-vms/selection.ts';
+import type { Context } from '#core/context.ts';
+import type { Nova } from '#core/io/openstack/nova-client.ts';
+import { operatorOf } from '#test/support/memory/operator.ts';
+import { createSandbox } from '#test/support/memory/sandbox.ts';
+import { healthyHosts, worldOf } from '#test/support/memory/world.ts';
+
+const [bank, shop, quiet] = ['b'.repeat(32), 'c'.repeat(32), 'd'.repeat(32)];
+const november = (day: number, hour = 0) => Date.UTC(2026, 10, day, hour);
+
+function recordOf(
+	at: number,
+	minutes: number,
+	vm: Partial<RecordedVm>,
+	flags: Partial<DowntimeRecord> = {},
+) {
+	const end = { state: 'running', at: at + minutes * 60_000, by: 'masakari' } as const;
+	const vms = [{ id: 'db', name: 'db', project: bank, has_stopped: true, end, ...vm }];
+	return { version: 1, host: 'n1', at, back_at: end.at, closed_at: end.at, vms, ...flags };
+}
+
+const records = [
+	recordOf(november(1), 5, {}),
+	recordOf(november(10, 23), 120, {}),
+	recordOf(november(10, 5), 7, { has_stopped: false }),
+	recordOf(november(10, 7), 11, {}, { is_planned: true }),
+	recordOf(
+		november(10, 9),
+		12,
+		{ has_stopped: false },
+		{ is_doubtful: true, cut_off: { networks: ['tenant'] } },
+	),
+	recordOf(november(10, 11), 6, { id: 'web', name: '=cmd|"x"\n', project: shop }),
+];
+
+const lifetimes = [
+	{ id: 'db', project: bank, from: 0, until: null },
+	{ id: 'web', project: shop, from: november(10, 6), until: november(10, 16) },
+	{ id: 'idle', project: quiet, from: 0, until: null },
+	{ id: 'later', project: quiet, from: november(12), until: null },
+];
+
+const listing = (names: Record<string, string>, isComplete = true) => ({
+	readProjects: async () =>
+		({ ok: true, names: new Map(Object.entries(names)), isComplete }) as const,
+});
+const allNames = listing({ [bank]: 'bank', [shop]: '=shop', [quiet]: 'quiet' });
+const refused = { readProjects: async () => ({ ok: false, error: 'Keystone: 403' }) as const };
+const novaWith = (calls: Partial<Nova>) => ({ nova: calls as Nova });
+
+function openCloud() {
+	const sandbox = createSandbox(healthyHosts);
+	for (const record of records)
+		sandbox.kv.putCas(
+			`downtime/${nameOfRecord(record.host, record.at)}`,
+			JSON.stringify(record),
+			0,
+		);
+	const contextWith = (changes: Partial<Context>) => ({
+		...operatorOf(sandbox),
+		...novaWith({ readLifetimes: async () => ({ ok: true, value: lifetimes }) }),
+		...allNames,
+		...changes,
+	});
+	const stderr: string[] = [];
+	async function history(args: string, changes: Partial<Context> = {}) {
+		const { signal } = new AbortController();
+		const call = { argv: ['history', ...args.split(' ')], env: {}, signal, log: () => {} };
+		const open = async () => contextWith(changes);
+		const { text, error } = await dispatch(
+			call,
+			open,
+			(notes) => void stderr.push(plainText(notes)),
+		);
+		if (error) throw error;
+		return text;
+	}
+	return { history, contextWith, stderr };
+}
+
+const oneDay = '--since 2026-11-10 --until 2026-11-10';
+
+test('each kind of minute stands apart, and counts only within the period and the lifetime', async () => {
+	const lines = (await openCloud().history(`--by-project ${oneDay}`)).split('\n');
+	assert.deepEqual(lines.slice(0, 7), [
+		'project  VMs  affected  outages  down  cut off  uncertain  planned  lifetime  availability  at worst',
+		'bank     1    1         4        60.0  12.0     7.0        11.0     1440      95.0000 %     94.5138 %',
+		'"=shop"  1    1         1        6.0   0.0      0.0        0.0      600       99.0000 %     99.0000 %',
+		'quiet    1    0         0        0.0   0.0      0.0        0.0      1440      100.0000 %    100.0000 %',
+		'(total)  3    2         5        66.0  12.0     7.0        11.0     3480      97.7586 %     97.5574 %',
+		'',
+		'This covers 2026-11-10T00:00:00Z to 2026-11-10T23:59:59Z.',
+	]);
+});
+
+for (const [what, args, changes, why] of [
+	[
+		'Nova fails',
+		oneDay,
+		novaWith({ readLifetimes: async () => ({ ok: false, error: 'Nova: 503' }) }),
+		/lifetimes cannot be read \(Nova: 503\)/,
+	],
+	[
+		'Nova lists no VM',
+		oneDay,
+		novaWith({ readLifetimes: async () => ({ ok: true, value: [] }) }),
+		/Nova lists no VM/,
+	],
+	[
+		'the period begins before the records',
+		'--since 2026-10-01',
+		{},
+		/complete only from 2026-11-01T00:00:00Z.*use: --since 2026-11-01T00:00:00Z/s,
+	],
+] as const)
+	test(`there are minutes but no percentage if ${what}`, async () => {
+		const text = await openCloud().history(`--by-project ${args}`, changes);
+		assert.match(text, why);
+		assert.match(text, /^bank .* 12\.0 /m);
+		assert.doesNotMatch(text, /%/);
+	});
+
+test('without --since, the period begins where the records are complete', async () => {
+	const { period, total } = JSON.parse(await openCloud().history('--by-project --json'));
+	assert.deepEqual(
+		[period.since, period.is_complete, total.down_seconds],
+		['2026-11-01T00:00:00Z', true, 131 * 60],
+	);
+});
+
+test('one date in --since and --until selects that day', async () => {
+	assert.equal(JSON.parse(await openCloud().history(`--vms --json ${oneDay}`)).vms.length, 5);
+});
+
+test('--csv keeps a name from being a formula, and has its notes on stderr', async () => {
+	const { history, stderr } = openCloud();
+	assert.deepEqual(
+		(await history(`--by-project --csv --project =shop ${oneDay}`)).split('\n').slice(0, 2),
+		[
+			'project,project_name,vms,affected_vms,outages,down_minutes,cut_off_minutes,uncertain_minutes,planned_minutes,lifetime_minutes,availability_percent,worst_availability_percent,since,until,complete_from',
+			`"${shop}","'=shop",1,1,1,6,0,0,0,600,99,99,"2026-11-10T00:00:00Z","2026-11-10T23:59:59Z","2026-11-01T00:00:00Z"`,
+		],
+	);
+	const [, row, ...others] = (await history(`--vms --csv --project ${shop}`)).split('\n');
+	assert.deepEqual([row?.split(',').slice(0, 2), others], [['"web"', `"'=cmd|""x"""`], []]);
+	assert.match(stderr.join(), /^This covers 2026-11-10/);
+});
+
+test('a project that was deleted keeps its name, which needs an id once another project has it', async () => {
+	const { history, contextWith } = openCloud();
+	await updateProjectNames(contextWith(allNames));
+	const afterDeletion = listing({ [quiet]: 'quiet' });
+	await updateProjectNames(contextWith(afterDeletion));
+	assert.match(await history('--vms --project BANK', afterDeletion), /^db +bank +n1/m);
+	const again = listing({ [quiet]: 'bank' });
+	await assert.rejects(history('--vms --project bank', again), /several projects have this name/);
+	assert.match(await history(`--vms --project ${bank}`, again), new RegExp(`bank \\(${bank}\\)`));
+});
+
+test('the name of a deleted project goes after 200 days, but not for a list that Keystone has cut', async () => {
+	const { contextWith } = openCloud();
+	const { clock } = contextWith({});
+	const namesAfter = async (days: number, keystone: Partial<Context>) => {
+		const now = () => clock.now() + days * 86_400_000;
+		const context = contextWith({ ...keystone, clock: { ...clock, now } });
+		await updateProjectNames(context);
+		return (await readStoredProjectNames(context)).size;
+	};
+	const [cut, whole] = [listing({ [bank]: 'bank' }, false), listing({ [bank]: 'bank' })];
+	const counts = [];
+	for (const [days, keystone] of [
+		[0, allNames],
+		[1, cut],
+		[300, cut],
+		[301, whole],
+		[500, whole],
+		[502, whole],
+	] as const)
+		counts.push(await namesAfter(days, keystone));
+	assert.deepEqual(counts, [3, 3, 3, 3, 3, 1]);
+});
+
+test('without the right to read names, ids are shown, and a name is refused with the reason', async () => {
+	const { history } = openCloud();
+	assert.match(
+		await history('--by-project', refused),
+		new RegExp(`^${bank} .*%.*cannot be read \\(Keystone: 403\\)`, 'ms'),
+	);
+	await assert.rejects(
+		history('--vms --project bank', refused),
+		/Keystone: 403.*openstack project show/,
+	);
+});
+
+for (const args of [
+	'--csv',
+	'--vms --csv --json',
+	'--by-project --vms',
+	'--by-project n1',
+	'--vms --since 2027-01-01',
+	'--vms --project bnak',
+])
+	test(`history ${args} is refused`, () => assert.rejects(openCloud().history(args)));
+
+test('restart-vms takes a project by its name', () => {
+	const vms = [
+		{ id: 'a', name: 'a', project: bank },
+		{ id: 'b', name: 'b', project: shop },
+	];
+	assert.deepEqual(selectVms({ project: ['shop'] }, vms, { names: new Map([[shop, 'shop']]) }), [
+		'b',
+	]);
+});
+
+test("an alert has the projects' names, and does not wait for them", async () => {
+	const { contextWith } = openCloud();
+	await updateProjectNames(contextWith({}));
+	const vm = { id: 'db', name: 'db', status: 'ACTIVE', fault: null, project: bank };
+	const readVms = () =>
+		new Promise<{ ok: true; value: (typeof vm)[] }>((resolve) =>
+			setImmediate(resolve, { ok: true, value: [vm] }),
+		);
+	const context = contextWith(novaWith({ readVms }));
+	const nameWith = async (kv: Context['kv']) =>
+		(
+			await readNamedEventVms({ host: 'n1', kind: 'host-back' }, worldOf({}), { ...context, kv })
+		)?.map((one) => one.project_name);
+	assert.deepEqual(await nameWith(context.kv), ['bank']);
+	assert.deepEqual(await nameWith({ ...context.kv, readFolder: () => new Promise(() => {}) }), [
+		undefined,
+	]);
+});
