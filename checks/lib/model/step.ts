@@ -14,9 +14,11 @@ const includedSteps = {
 	'check-host': [],
 	recover: [],
 	'recover-if-seen-off': ['recover'],
-	'recover-despite-disks': ['recover', 'recover-if-seen-off'],
+	'recover-despite-disks': ['recover'],
+	'recover-despite-disks-if-seen-off': ['recover', 'recover-if-seen-off', 'recover-despite-disks'],
+	'delete-queue-and-recover': ['recover', 'recover-despite-disks'],
 	/** Only its local disks still hold the host. */
-	'decide-on-disks': ['recover', 'recover-if-seen-off', 'recover-despite-disks'],
+	'decide-on-disks': ['recover', 'recover-despite-disks'],
 
 	// The host runs.
 	'repair-link': [],

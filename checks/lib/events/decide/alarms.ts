@@ -8,6 +8,7 @@ import { zeroIfFarAhead } from '#core/model/world.ts';
 import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
 import { isAboutSecondGuests } from '../../model/finding-traits.ts';
 import { includesStep, isForDownVms, isForRunningHost } from '../../model/step.ts';
+import { confirmationMs } from '../../report/findings/vms/deadline.ts';
 import { changesAnnouncement, isAnnouncementUrgent } from './announcements.ts';
 import { withJoinedHosts, withoutHostsThatAreDone, withoutOutdatedHosts } from './lapses.ts';
 import type { EventObservation } from './observation.ts';
@@ -58,6 +59,20 @@ function isPromiseDue(host: string, log: EventLog, { hosts }: EventObservation):
 	// An alarm about second guests does not say that nobody is bringing the VMs back any more.
 	const last = log(host).find(({ code }) => !isAboutSecondGuests(code));
 	return last?.step === 'await-evacuate-vms' && !!hosts?.summaryOf(host).hasAbandonedVms;
+}
+
+/** Whether the last page is about a failure, from which the host has long been back. Its `recover` is then refused. */
+function isBackSinceLastPage(
+	host: string,
+	log: EventLog,
+	{ hosts }: EventObservation,
+	now: number,
+) {
+	const last = log(host).find(({ level }) => level === 'critical');
+	const summary = hosts?.summaryOf(host);
+	const backAt = summary?.vms?.back_at ?? now;
+	if (!last || !isAboutFailure(last) || last.at > backAt) return false;
+	return !!summary?.isUp && now - backAt >= confirmationMs;
 }
 
 /**
@@ -169,9 +184,10 @@ function deadlineTriggers(
 			.filter(({ code, step = '' }) => code !== 'vms-down' && isForDownVms(step))
 			.flatMap(hostsOfTrigger),
 	);
+	const isOutdated = (host: string) =>
+		isPromiseDue(host, log, observation) || isBackSinceLastPage(host, log, observation, now);
 	const isUntold = (host: string, since: number) =>
-		!isPagedAboutVms(host, since, log, now) ||
-		(isPromiseDue(host, log, observation) && !withBetterStep.has(host));
+		!isPagedAboutVms(host, since, log, now) || (isOutdated(host) && !withBetterStep.has(host));
 	return observation.hosts?.overdueTriggers(isUntold) ?? [];
 }
 

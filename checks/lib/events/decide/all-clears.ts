@@ -108,7 +108,7 @@ function hostAllClear(
 	if (isAboutArrivals(alarm) && summary.isInMaintenance) return null;
 	// The page about VMs that are cut off ends with their move, because the repair may take days.
 	const isDrained = summary.isEmptyInMaintenance && summary.lacksNetwork && !summary.hasAlarm;
-	if (code === 'left-alone' && level === 'critical' && isDrained)
+	if (alarm.step === 'drain-host' && level === 'critical' && isDrained)
 		return { ...back, kind: 'host-recovered', ...eventMessages.hostIsDrained(host) };
 	// No `host-recovered` has followed: it came before the alarm, or the VMs were deleted or migrated. A host
 	// with old copies may only be cut off again.

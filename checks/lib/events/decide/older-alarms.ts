@@ -51,7 +51,8 @@ export function withStepOfOlderAlarm(
 		(kind === 'host-waits' &&
 			isAboutFailure(trigger) &&
 			trigger.step !== 'decide-on-disks' &&
-			// That release had no such hold.
+			// That release had no such holds.
+			trigger.step !== 'delete-queue-and-recover' &&
 			trigger.code !== 'held-by-migration');
 	const steps = triggers
 		.filter((trigger) => isSameTrouble(trigger) && hasSameHost(hostsOfTrigger(trigger)))
