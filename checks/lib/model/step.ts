@@ -19,6 +19,13 @@ const includedSteps = {
 	'delete-queue-and-recover': ['recover', 'recover-despite-disks'],
 	/** Only its local disks still hold the host. */
 	'decide-on-disks': ['recover', 'recover-despite-disks'],
+	'decide-on-disks-if-seen-off': [
+		'recover',
+		'recover-if-seen-off',
+		'recover-despite-disks',
+		'recover-despite-disks-if-seen-off',
+		'decide-on-disks',
+	],
 
 	// The host runs.
 	'repair-link': [],
@@ -84,6 +91,8 @@ export const includesStep = (told: string, needed: string): boolean =>
 	!!included[told]?.some((step) => step === needed) ||
 	// Each better step leads to `restart-vms`, too.
 	(needed === 'bring-vms-back' && told !== 'await-evacuate-vms' && isForDownVms(told));
+
+export const isDecisionOnDisks = (step = ''): boolean => step.startsWith('decide-on-disks');
 
 const stepsOfRunningHosts: readonly Step[] = [
 	'repair-link',

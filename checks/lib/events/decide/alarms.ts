@@ -7,7 +7,12 @@ import { timersMs } from '#core/model/timers.ts';
 import { zeroIfFarAhead } from '#core/model/world.ts';
 import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
 import { isAboutSecondGuests } from '../../model/finding-traits.ts';
-import { includesStep, isForDownVms, isForRunningHost } from '../../model/step.ts';
+import {
+	includesStep,
+	isDecisionOnDisks,
+	isForDownVms,
+	isForRunningHost,
+} from '../../model/step.ts';
 import { confirmationMs } from '../../report/findings/vms/deadline.ts';
 import { changesAnnouncement, isAnnouncementUrgent } from './announcements.ts';
 import { withJoinedHosts, withoutHostsThatAreDone, withoutOutdatedHosts } from './lapses.ts';
@@ -118,7 +123,7 @@ function followUpMs(trigger: EventTrigger, host: string, comparison: Comparison)
 	if (level === 'critical' && isAnnouncementUrgent(trigger, now)) return 0;
 	// Hosts reach the gate `disks` one by one, and are to share an event.
 	const isUrgent = (alarm: QueuedEvent) =>
-		isUnreachable && step !== 'decide-on-disks' && !isAsBad(alarm, trigger);
+		isUnreachable && !isDecisionOnDisks(step) && !isAsBad(alarm, trigger);
 	const groups = log(host).filter(
 		(alarm, _, events) =>
 			alarm.kind === 'host-waits' &&
@@ -137,7 +142,7 @@ function followUpMs(trigger: EventTrigger, host: string, comparison: Comparison)
 			isAboutFailure(trigger) &&
 				level === 'critical' &&
 				hasStandingFailure &&
-				step !== 'decide-on-disks' &&
+				!isDecisionOnDisks(step) &&
 				!trigger.announced?.has(host),
 			stepChangeMs,
 		],

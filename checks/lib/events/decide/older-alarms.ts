@@ -4,7 +4,7 @@
  */
 
 import type { QueuedEvent } from '../../model/event.ts';
-import { includesStep, type Step } from '../../model/step.ts';
+import { includesStep, isDecisionOnDisks, type Step } from '../../model/step.ts';
 import { hostsOfEvent, isAboutFailure } from './told.ts';
 import { type EventTrigger, hostsOfTrigger } from './trigger.ts';
 
@@ -50,7 +50,7 @@ export function withStepOfOlderAlarm(
 		trigger.code === code ||
 		(kind === 'host-waits' &&
 			isAboutFailure(trigger) &&
-			trigger.step !== 'decide-on-disks' &&
+			!isDecisionOnDisks(trigger.step) &&
 			// That release had no such holds.
 			trigger.step !== 'delete-queue-and-recover' &&
 			trigger.code !== 'held-by-migration');
