@@ -22,14 +22,17 @@ export type CutOffHosts = ReadonlyMap<string, { since: EpochMs; networks: string
 
 /** Returns the hosts in service that have lacked such a network for longer than a boot takes. */
 export function cutOffHostsOf(plan: Plan): CutOffHosts {
-	const { now, uptime, settings } = plan.world;
+	const { now, uptime, settings, snapshots } = plan.world;
 	const found = [...plan.hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
 		// A failed host has its own record, also while it boots and its verdict is open.
 		const hasFailed = verdict === 'recovery' || plan.view.hosts.get(host)?.status.kind === 'failed';
 		if (hasFailed || incident || !isInService(host, plan)) return [];
-		// The view keeps the time of a loss while its network cannot be read.
+		// The view keeps the time of a loss while its network cannot be read. An agent that has left, as
+		// for a reboot, shows no lost link.
 		const losses = Object.entries(plan.view.hosts.get(host)?.runsWithout ?? {}).filter(
-			([network]) => vector[network] === 'down' || vector[network] === 'unknown',
+			([network]) =>
+				(vector[network] === 'down' || vector[network] === 'unknown') &&
+				snapshots[network]?.left[host] === undefined,
 		);
 		const lost = losses.map(([network]) => network);
 		const harmful = losses.filter(
