@@ -19,7 +19,7 @@ import {
 	withListing,
 } from '../report/downtime/cut-off.ts';
 import { withLoss, withOpenRecords, withStoredRecords } from '../report/downtime/folder-index.ts';
-import { cutOffNamesOfHost, nameOfRecord } from '../report/downtime/record-names.ts';
+import { lastNamesOfHost, nameOfRecord } from '../report/downtime/record-names.ts';
 import { withCurrentLists } from '../report/downtime/records.ts';
 import { parseDowntimeRecord, type ReadRecords, readRecords } from '../stored-downtime.ts';
 import { type DowntimeFolder, keepWithinLimits, openDowntimeFolder } from './downtime-folder.ts';
@@ -71,7 +71,7 @@ function openHostLister(world: World, { nova }: Context) {
 }
 
 /**
- * Reads the records that can change, and the last one of each host that is cut off. The index gets the names of
+ * Reads the records that can change, and the last ones of each host that is cut off. The index gets the names of
  * new records before they are written. So it shows if one was never written, and its list of VMs is gone.
  */
 async function readOpenRecords(
@@ -94,10 +94,10 @@ async function readOpenRecords(
 	}
 	folder.index = withOpenRecords(folder.index, listed, folder.names);
 	const names = [...folder.names];
-	const lastCutOff = [...cutOffHosts.keys()].flatMap((host) =>
-		cutOffNamesOfHost(host, names).slice(-1),
+	const last = [...cutOffHosts.keys()].flatMap((host) => lastNamesOfHost(host, names));
+	const stored = [...new Set([...folder.index.open, ...last])].filter((name) =>
+		folder.names.has(name),
 	);
-	const stored = [...folder.index.open, ...lastCutOff].filter((name) => folder.names.has(name));
 	return await readRecords(kv, stored);
 }
 

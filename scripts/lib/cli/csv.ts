@@ -4,14 +4,15 @@ import { shorten } from '#core/messages/text.ts';
 
 export type CsvCell = string | number | boolean | null;
 
-/** A spreadsheet runs a cell that begins like this as a formula, even in quotes. Tenants choose the names of VMs. */
-const formulaStart = /^[=+\-@＝＋－＠]/;
+/**
+ * A spreadsheet runs a cell that begins like this as a formula, even in quotes. Tenants choose the names of VMs.
+ * In many languages it begins a new cell at each semicolon, and then ignores our quotes.
+ */
+const formulaStart = /(?<=^|;[\s"]*)(?=[=+\-@＝＋－＠])/g;
 
-/** Each text is quoted, because in many languages a spreadsheet also splits a line at a semicolon. */
 function cellText(cell: CsvCell): string {
 	if (typeof cell !== 'string') return cell === null ? '' : String(cell);
-	const line = shorten(cell, Infinity);
-	return `"${formulaStart.test(line) ? "'" : ''}${line.replaceAll('"', '""')}"`;
+	return `"${shorten(cell, Infinity).replace(formulaStart, "'").replaceAll('"', '""')}"`;
 }
 
 /** The first line has the keys. */

@@ -4,8 +4,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readNamedEventVms } from '#checks/events/event-vms.ts';
 import type { DowntimeRecord, RecordedVm } from '#checks/model/downtime.ts';
+import { newIndex } from '#checks/report/downtime/folder-index.ts';
 import { nameOfRecord } from '#checks/report/downtime/record-names.ts';
 import { readStoredProjectNames, updateProjectNames } from '#checks/stored-projects.ts';
+import { csvText } from '#cli/cli/csv.ts';
 import { plainText } from '#cli/cli/output.ts';
 import { dispatch } from '#cli/main.ts';
 import { selectVms } from '#cli/operate/restart-vms/selection.ts';
@@ -58,8 +60,10 @@ const allNames = listing({ [bank]: 'bank', [shop]: '=shop', [quiet]: 'quiet' });
 const refused = { readProjects: async () => ({ ok: false, error: 'Keystone: 403' }) as const };
 const novaWith = (calls: Partial<Nova>) => ({ nova: calls as Nova });
 
-function openCloud() {
+function openCloud({ hasIndex = true } = {}) {
 	const sandbox = createSandbox(healthyHosts);
+	const index = { ...newIndex([], november(1)), inspected_at: november(22) };
+	if (hasIndex) sandbox.kv.putCas('downtime/', JSON.stringify(index), 0);
 	for (const record of records)
 		sandbox.kv.putCas(
 			`downtime/${nameOfRecord(record.host, record.at)}`,
@@ -129,6 +133,16 @@ for (const [what, args, changes, why] of [
 		assert.match(text, /^bank .* 12\.0 /m);
 		assert.doesNotMatch(text, /%/);
 	});
+
+test('the records of a release that has not counted cut-off minutes give no percentage', async () => {
+	const text = await openCloud({ hasIndex: false }).history(`--by-project ${oneDay}`);
+	assert.match(text, /^bank .* 60\.0 .*cut-off minutes are complete only from/ms);
+	assert.doesNotMatch(text, /%/);
+});
+
+test('--csv begins no formula after a semicolon, at which many spreadsheets split a line', () => {
+	assert.equal(csvText(['name'], [{ name: 'x;=1+1; "@a' }]), `name\n"x;'=1+1; ""'@a"`);
+});
 
 test('without --since, the period begins where the records are complete', async () => {
 	const { period, total } = JSON.parse(await openCloud().history('--by-project --json'));

@@ -26,10 +26,10 @@ const emptyHour: HourOfRecords = { count: 0, bytes: 0, harmless_bytes: 0, closed
 export const isHarmless = (record: DowntimeRecord): boolean =>
 	!periodsOf(record).some(({ isCertain }) => isCertain);
 
-/** Records that the folder has had before its index are complete from the oldest on. */
+/** Records from before the index have all stops from the oldest on, but may lack the cut-off minutes. */
 export function newIndex(names: readonly string[], now: EpochMs): DowntimeIndex {
 	const from = names.reduce((oldest, name) => Math.min(oldest, timeOfName(name) ?? now), now);
-	const dates = { complete_from: from, stops_complete_from: from, inspected_at: now };
+	const dates = { complete_from: now, stops_complete_from: from, inspected_at: now };
 	return { version: 1, ...dates, open: [], last_ended: [], hours: {} };
 }
 

@@ -29,8 +29,11 @@ function namesLike(names: readonly string[], ...samples: string[]): string[] {
 	return names.filter((name) => ends.includes(withoutTime(name)));
 }
 
-export const cutOffNamesOfHost = (host: string, names: readonly string[]): string[] =>
-	namesLike(names, nameOfCutOffRecord(host, 0));
+/** Returns the names of the host's last failure, and of the last time that it was cut off. */
+export const lastNamesOfHost = (host: string, names: readonly string[]): string[] =>
+	[nameOfRecord(host, 0), nameOfCutOffRecord(host, 0)].flatMap((sample) =>
+		namesLike(names, sample).sort().slice(-1),
+	);
 
 export const namesOfHost = (host: string, names: readonly string[]): string[] =>
 	namesLike(names, nameOfRecord(host, 0), nameOfCutOffRecord(host, 0));

@@ -4,7 +4,7 @@ import { projectNamerOf } from '#checks/model/project-names.ts';
 import { type Availability, availabilityOf } from '#checks/report/downtime/availability.ts';
 import type { DownPeriod } from '#checks/report/downtime/periods.ts';
 import type { Context } from '#core/context.ts';
-import { timeText } from '#core/messages/text.ts';
+import { countText, timeText } from '#core/messages/text.ts';
 import type { VmLifetime } from '#core/model/openstack.ts';
 import { csvText } from '../../cli/csv.ts';
 import { type Output, table } from '../../cli/output.ts';
@@ -40,12 +40,12 @@ export interface ProjectInput {
 
 /** Says why no percentage can be given, or returns null. */
 function obstacleOf({ lifetimes, coverage, hasUnreadableRecords }: ProjectInput): string | null {
-	const { since, until, stopsCompleteFrom } = coverage;
+	const { since, until, completeFrom } = coverage;
 	if (!lifetimes.ok) return `the VMs' lifetimes cannot be read (${printable(lifetimes.error)}).`;
 	if (hasUnreadableRecords) return 'records cannot be parsed.';
-	if (since >= stopsCompleteFrom) return null;
-	const step = ` To get one for the rest of the period, use: --since ${timeText(stopsCompleteFrom)}`;
-	return `downtime may be missing.${stopsCompleteFrom < until ? step : ''}`;
+	if (since >= completeFrom) return null;
+	const step = ` To get one for the rest of the period, use: --since ${timeText(completeFrom)}`;
+	return `downtime may be missing.${completeFrom < until ? step : ''}`;
 }
 
 /** Returns the content of `history --by-project --json`. The project with the most downtime for its size comes first. */
@@ -61,11 +61,7 @@ export function projectHistoryOf(input: ProjectInput) {
 	const figuresOf = (
 		own: readonly DownPeriod[],
 		existing: readonly VmLifetime[] | null,
-	): Availability => ({
-		...availabilityOf(own, existing, coverage, { isComplete: obstacle === null }),
-		// It needs the uncertain minutes, which are deleted first.
-		...(coverage.since < coverage.completeFrom && { worst_availability_percent: null }),
-	});
+	): Availability => availabilityOf(own, existing, coverage, { isComplete: obstacle === null });
 	const rows = [...new Set([...selected, ...periodsById.keys(), ...lifetimesById.keys()])]
 		.map((id) => ({
 			project: id,
@@ -84,6 +80,9 @@ export function projectHistoryOf(input: ProjectInput) {
 		total: figuresOf(periods, lifetimes),
 		period: describeCoverage(coverage),
 		no_percentage_because: obstacle,
+		vms_with_unknown_end: new Set(
+			periods.flatMap(({ vm, state }) => (state === 'unknown' ? vm.id : [])),
+		).size,
 	};
 }
 export type ProjectHistory = ReturnType<typeof projectHistoryOf>;
@@ -115,9 +114,12 @@ export function projectTable(history: ProjectHistory, { names }: KnownProjects):
 	);
 }
 
-export function projectNotes({ no_percentage_because: obstacle }: ProjectHistory): string[] {
+export function projectNotes(history: ProjectHistory): string[] {
+	const { no_percentage_because: obstacle, vms_with_unknown_end: unknown } = history;
+	const unknownEnd = `Some downtime may be missing, because hostmonitor stopped following ${countText(unknown, 'VM')} that had not come back. \`history --vms\` names each.`;
 	return [
 		'The times are minutes, summed over the VMs. `availability` is the part of their lifetime in which they were neither down nor cut off. `at worst` also takes off the uncertain minutes. Neither takes off the planned ones.',
+		...(unknown > 0 ? [unknownEnd] : []),
 		...(obstacle ? [`There is no percentage, because ${obstacle}`] : []),
 	];
 }

@@ -123,8 +123,8 @@ export async function readProjectReport(
 	const whole = coverageOf(asked, records.index, allGaps, asked.now);
 	// A percentage needs a start. By default that is after the last gap that has ended.
 	const pastGaps = allGaps.filter(({ ended_at }) => ended_at !== null);
-	const { stopsCompleteFrom } = coverageOf(asked, records.index, pastGaps, asked.now);
-	const since = asked.since === -Infinity ? Math.min(stopsCompleteFrom, whole.until) : asked.since;
+	const { completeFrom } = coverageOf(asked, records.index, pastGaps, asked.now);
+	const since = asked.since === -Infinity ? Math.min(completeFrom, whole.until) : asked.since;
 	const [query, coverage] = [
 		{ ...asked, since },
 		{ ...whole, since },
