@@ -28,18 +28,30 @@ test('a held rack costs at most three times the lists of VMs that it costs with 
 });
 
 test('a local disk that comes during the hold of a rack is seen before the fencing of its host begins', async () => {
-	const { hostsOf, cloud } = await play({
+	const inRounds = new Set<string>();
+	const { hostsOf } = await play({
 		otherSettings: { vm_disks: 'ask' },
-		change: ({ nova, controllers, time }) =>
+		change: (cloud) => {
+			const { nova, controllers, time } = cloud;
+			// A round that has begun may still spare a host, but only if it happens to observe again.
+			const startRound = cloud.startFencingProcess.bind(cloud);
+			cloud.startFencingProcess = (name, job) => {
+				for (const { host } of [job, ...(('alongWith' in job && job.alongWith) || [])])
+					inRounds.add(host);
+				return startRound(name, job);
+			};
 			time.at(dueAt - 30, () => {
 				Object.assign(nova.addVm('n01'), { hasLocalDisk: true });
 				// As if the kept lists had just been renewed.
 				for (const { heldVms } of controllers)
 					for (const list of heldVms?.values() ?? []) Object.assign(list, { at: time.wallTimeMs });
-			}),
+			});
+		},
 	});
-	assert.deepEqual([hostsOf('power-off'), hostsOf('report')], Array(2).fill(['n02', 'n03']));
-	assert.ok(!cloud.kv.readAll().entries.some(({ Key }) => Key.endsWith('incidents/n01')));
+	assert.deepEqual(
+		[[...inRounds].sort(), hostsOf('power-off'), hostsOf('report')],
+		Array(3).fill(['n02', 'n03']),
+	);
 });
 
 test('a host of a rack keeps its power if a migration has begun since the last list of its VMs', async () => {
