@@ -25,14 +25,17 @@ const groups = [
 		color: '#b85400',
 		rows: {
 			'upstream-60x1': 'defaults',
-			'upstream-tuned': 'short wait',
+			'upstream-tuned': 'short wait, more threads',
 			'upstream-fastest': 'fastest',
 		},
 	},
 	{ title: 'An ideal monitor', color: '#666', rows: { floor: 'knows the future' } },
 ];
 
-const columns: readonly { readonly figure: keyof Figures; readonly title: readonly string[] }[] = [
+const columns: readonly {
+	readonly figure: Exclude<keyof Figures, 'downMinutesByGroup'>;
+	readonly title: readonly string[];
+}[] = [
 	{ figure: 'downMinutes', title: ['Minutes of', 'VM downtime'] },
 	{ figure: 'needlessRestarts', title: ['Hosts whose VMs were', 'restarted needlessly'] },
 	{ figure: 'twoWritersMinutes', title: ['Minutes with two', 'writers on one disk'] },
@@ -55,7 +58,7 @@ function barsOf(year: Figures, all: readonly Figures[], y: number, color: string
 		const length = Math.round((longestBar * year[figure]) / largest);
 		return [
 			`<rect x="${xOf(column)}" y="${y - 12}" width="${length}" height="14" fill="${color}"/>`,
-			text(xOf(column) + (length > 0 ? length + 5 : 0), y, String(year[figure])),
+			text(xOf(column) + (length > 0 ? length + 5 : 0), y, year[figure].toLocaleString('en-US')),
 		];
 	});
 }

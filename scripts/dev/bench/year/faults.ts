@@ -46,8 +46,13 @@ interface Draw {
 	readonly restartFactor: number;
 }
 
+/** The groups of faults by which the manual breaks the downtime down. */
+export const faultGroups = ['hosts', 'rackPower', 'switchDown', 'switchRestart', 'links'] as const;
+export type FaultGroup = (typeof faultGroups)[number];
+
 export interface FaultKind {
 	readonly name: string;
+	readonly group: FaultGroup;
 	readonly perYear: number;
 	/** Where the rate and the durations come from. */
 	readonly source: string;
@@ -91,6 +96,7 @@ function switchRestart(nodes: readonly string[], draw: Draw): Outage[] {
 export const faultKinds: readonly FaultKind[] = [
 	{
 		name: 'a host dies',
+		group: 'hosts',
 		perYear: 19,
 		source: 'published: 0.56 deaths per host (Dean 2008), so 22 in these three kinds',
 		sampleCount: 30,
@@ -99,6 +105,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: 'two die within 2 min',
+		group: 'hosts',
 		perYear: 1,
 		source: 'assumed share of those 22',
 		sampleCount: 10,
@@ -110,6 +117,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: 'three die within 15 min',
+		group: 'hosts',
 		perYear: 1 / 3,
 		source: 'assumed share of those 22',
 		sampleCount: 3,
@@ -123,6 +131,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: 'a rack loses power',
+		group: 'rackPower',
 		perYear: 0.9,
 		source: 'published: 0.44 failures per rack (Dean 2008). Assumed: half are power',
 		sampleCount: 1,
@@ -139,6 +148,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: "a rack's switch dies",
+		group: 'switchDown',
 		perYear: 0.9,
 		source: 'the other half of those failures',
 		sampleCount: 6,
@@ -147,6 +157,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: "a rack's switch restarts",
+		group: 'switchRestart',
 		perYear: 4,
 		source: 'assumed rate; 2 to 4 min, after "a couple of minutes" (Dean 2008)',
 		sampleCount: 6,
@@ -155,6 +166,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: 'the core switch restarts',
+		group: 'switchRestart',
 		perYear: 0.5,
 		source: 'assumed rate; the same duration',
 		sampleCount: 6,
@@ -163,6 +175,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: "a host's link fails",
+		group: 'links',
 		perYear: 20,
 		source: 'assumed rate. Published: median 2.7 min, 95 % within 20 min (Turner et al. 2010)',
 		sampleCount: 45,
@@ -173,6 +186,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: "a controller's link fails",
+		group: 'links',
 		perYear: 1.5,
 		source: 'assumed rate; the same durations',
 		sampleCount: 9,
@@ -184,6 +198,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: "a host's link blips",
+		group: 'links',
 		perYear: 10,
 		source: 'assumed rate and duration: 5 to 50 s, short ones more often',
 		sampleCount: 45,
@@ -194,6 +209,7 @@ export const faultKinds: readonly FaultKind[] = [
 	},
 	{
 		name: "a rack's switch is down for 4 to 60 min",
+		group: 'switchDown',
 		perYear: 1,
 		source: 'assumed rate and duration, short ones more often',
 		sampleCount: 9,
@@ -201,6 +217,12 @@ export const faultKinds: readonly FaultKind[] = [
 		outages: (draw) => switchOutage(240 * 15 ** draw.quantile, draw),
 	},
 ];
+
+/**
+ * What `npm run bench -- guests` has measured for a real guest on Ceph: from the start of its evacuation
+ * until Nova shows it as `ACTIVE`, and from then until it answers.
+ */
+export const [rebuildSeconds, guestBootSeconds] = [20, 6];
 
 /** What the table of kinds does not show. */
 export const assumptions = [
@@ -215,7 +237,7 @@ export const assumptions = [
 	"No study of short outages of a server's own link was found. Scale the blips to your own cloud.",
 	'The VMs have their disks in Ceph, unless a row names other storage. Each disk has exclusive-lock, and has been written to.',
 	'A host that reboots does not resume its VMs, as the manual advises.',
-	"A guest's boot and its wait for Ceph's lock are left out. Nova is as fast with many evacuations as with one.",
+	`Measured with one small guest: a rebuild takes ${rebuildSeconds} s on average, and a boot ${guestBootSeconds} s. Assumed: Nova is as fast with many evacuations as with one.`,
 	'Each fault hits a healthy cloud. Planned reboots are left out.',
 ];
 

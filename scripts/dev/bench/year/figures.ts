@@ -1,9 +1,16 @@
 /** The figures of a year, rounded as the manual shows them. */
 
-import type { Wiring } from './faults.ts';
-import type { Tally } from './tally.ts';
+import { type FaultGroup, type FaultKind, faultGroups, type Wiring } from './faults.ts';
+import { type Result, tally } from './tally.ts';
 
-export function figuresOf(year: Tally) {
+/** The samples of a year, by their kind of fault. */
+export type Year = ReadonlyMap<FaultKind, readonly Result[]>;
+
+export function figuresOf(byKind: Year) {
+	const year = tally([...byKind.values()].flat());
+	const minutesOf = (group: FaultGroup) =>
+		tally([...byKind].flatMap(([kind, results]) => (kind.group === group ? results : [])))
+			.downMinutes;
 	const tenths = (value: number) => Math.round(10 * value) / 10;
 	return {
 		downMinutes: Math.round(year.downMinutes),
@@ -11,6 +18,9 @@ export function figuresOf(year: Tally) {
 		twiceMinutes: Math.round(year.twiceMinutes),
 		twoWritersMinutes: Math.round(year.twoWritersMinutes),
 		pages: Math.round(year.pages),
+		downMinutesByGroup: Object.fromEntries(
+			faultGroups.map((group) => [group, Math.round(minutesOf(group))]),
+		),
 	};
 }
 export type Figures = ReturnType<typeof figuresOf>;

@@ -4,6 +4,7 @@
  */
 
 import { parseArgs } from 'node:util';
+import { defaultThreads } from '#cli/simulator/masakari-engine.ts';
 import { messageOf } from '#core/base/errors.ts';
 import { countText } from '#core/messages/text.ts';
 import {
@@ -19,7 +20,7 @@ import { publish, publishedSeeds } from './published.ts';
 import { type Row, rows, simulatorOf } from './rows.ts';
 import { deadSwitchSeconds, type Result, shortOutageSeconds, type Tally, tally } from './tally.ts';
 
-const defaultWaitSeconds = 180;
+const [defaultWaitSeconds, defaultVms] = [180, '20'];
 
 /** Throws for arguments that are not valid. */
 function parseRequest(args: string[]) {
@@ -32,7 +33,7 @@ function parseRequest(args: string[]) {
 			publish: { type: 'boolean' },
 			'slow-switches': { type: 'boolean' },
 			wait: { type: 'string' },
-			vms: { type: 'string', default: '1' },
+			vms: { type: 'string', default: defaultVms },
 		},
 	});
 	const unknown = names.find((name) => !rows.some((row) => row.name === name));
@@ -48,7 +49,8 @@ function parseRequest(args: string[]) {
 	const seeds = (process.env['SEED'] ?? '1')
 		.split(',')
 		.map((text) => parseInteger('SEED', text, 0));
-	const isVariant = values['slow-switches'] || values.wait !== undefined || values.vms !== '1';
+	const isVariant =
+		values['slow-switches'] || values.wait !== undefined || values.vms !== defaultVms;
 	if (values.publish && (isVariant || seeds.join() !== publishedSeeds.join()))
 		throw new Error(
 			`--publish needs SEED=${publishedSeeds.join()}, and none of --wait, --vms and --slow-switches`,
@@ -97,7 +99,8 @@ const columns: Readonly<Record<string, (figures: Tally) => string>> = {
 async function runRow(row: Row, request: Request): Promise<void> {
 	const { seeds, vmsPerHost, restartFactor } = request;
 	const waitSeconds = request.waitSeconds ?? row.waitSeconds ?? defaultWaitSeconds;
-	const simulate = await simulatorOf(row, { waitSeconds, vmsPerHost });
+	const { threads = defaultThreads } = row;
+	const simulate = await simulatorOf(row, { waitSeconds, threads, vmsPerHost });
 	const runKind = async (kind: FaultKind, wiring: Wiring) => {
 		const results: Result[] = [];
 		for (const sample of seeds.flatMap((seed) => drawSamples(kind, wiring, seed, restartFactor))) {
@@ -110,7 +113,7 @@ async function runRow(row: Row, request: Request): Promise<void> {
 	for (const wiring of request.wirings) {
 		const print = (name: string, results: readonly Result[] = []) => {
 			const figures = Object.values(columns).map((textOf) => textOf(tally(results)));
-			printCells([name, wiring, `${waitSeconds} s`, ...figures]);
+			printCells([name, wiring, `${waitSeconds} s`, String(threads), ...figures]);
 		};
 		for (const kind of faultKinds) {
 			if (kind.isNetworkFault || !year.has(kind)) year.set(kind, await runKind(kind, wiring));
@@ -118,7 +121,7 @@ async function runRow(row: Row, request: Request): Promise<void> {
 		}
 		const results = [...year.values()].flat();
 		print(row.name, results);
-		if (request.publishes) publish(row.name, wiring, tally(results));
+		if (request.publishes) publish(row.name, wiring, year);
 	}
 }
 
@@ -154,7 +157,7 @@ async function main(args: string[]): Promise<number> {
 	const { seeds, vmsPerHost, selected } = request;
 	const cloud = `${hosts.length} hosts in four racks, each with ${countText(vmsPerHost, 'VM')}`;
 	console.log(`A simulated year of ${cloud}. The mean of the seeds: ${seeds.join(', ')}\n`);
-	printHeader(['Rule', 'Wiring', "Masakari's wait", ...Object.keys(columns)]);
+	printHeader(['Rule', 'Wiring', "Masakari's wait", 'Threads', ...Object.keys(columns)]);
 	for (const row of selected) await runRow(row, request);
 	printDefinitionsAndSources();
 	return 0;
