@@ -22,6 +22,7 @@ import { mapWithLimit } from '../model/selection.ts';
 import { needsVmLists } from '../model/settings.ts';
 import { isInMigration } from '../model/vm-condition.ts';
 import type { World } from '../model/world.ts';
+import { readAtNovasPace } from './paced-reads.ts';
 
 /**
  * Classifies a failed request to Nova. `slow`: it has timed out. `refused`: Nova does not accept
@@ -136,25 +137,24 @@ function usableLists(kept: HeldVms, waiting: readonly string[], { now }: World) 
  *
  * Hosts in `cached` are not read again. Nor are hosts that are only waiting, whose lists would otherwise keep
  * Nova from answering about a host that needs a step. The last check before a step names them in `freshHosts`.
+ * For the same reason, their first lists are read only as fast as Nova answers, if need be over several runs.
  */
 export async function readVmsIntoWorld<W extends World>(
 	world: W,
-	{ nova, heldVms }: Context,
+	context: Context,
 	cached?: World['vms'],
 	freshHosts: readonly string[] = [],
 ): Promise<W> {
 	if (!needsVmLists(world.settings)) return world;
+	const { nova, heldVms } = context;
 	const evaluated = evaluateHosts(world);
 	const hosts = [...new Set([...hostsNeedingVmList(evaluated, world.settings), ...freshHosts])];
 	const waiting = [...evaluated.values()].flatMap((facts) =>
 		isOnlyWaiting(facts, world) ? facts.host : [],
 	);
 	const kept: HeldVms = (waiting.length > 0 && heldVms?.read()) || new Map();
-	const usable = usableLists(
-		kept,
-		waiting.filter((host) => !freshHosts.includes(host)),
-		world,
-	);
+	const mayUseKept = waiting.filter((host) => !freshHosts.includes(host));
+	const usable = usableLists(kept, mayUseKept, world);
 	const renewed = new Map<string, { at: EpochMs; vms: readonly Vm[] } | null>();
 	const readVms = async (host: string, name: string): Promise<VmsOnHost> => {
 		const earlier = usable.get(host);
@@ -169,17 +169,28 @@ export async function readVmsIntoWorld<W extends World>(
 		renewed.set(host, list.ok ? { at: world.now, vms: list.value } : null);
 		return list;
 	};
-	const lists = await mapWithLimit(hosts, maxParallelVmLists, async (host) => {
+	const listOf = async (host: string) => {
 		const name = nameInMasakari(host, world);
 		return name ? [[host, cached?.get(host) ?? (await readVms(host, name))] as const] : [];
-	});
+	};
+	const canWait = (host: string) =>
+		mayUseKept.includes(host) &&
+		!usable.has(host) &&
+		!cached?.has(host) &&
+		!!nameInMasakari(host, world);
+	const [later, urgent] = [hosts.filter(canWait), hosts.filter((host) => !canWait(host))];
+	const [lists, paced] = await Promise.all([
+		mapWithLimit(urgent, maxParallelVmLists, listOf),
+		// An observation that repeats another is the last before a step, and must not get old.
+		readAtNovasPace(cached ? [] : later, listOf, context),
+	]);
 	if (waiting.some((host) => renewed.has(host))) {
 		const current = waiting.map(
 			(host) => [host, renewed.has(host) ? renewed.get(host) : kept.get(host)] as const,
 		);
 		heldVms?.write(new Map(current.flatMap(([host, list]) => (list ? [[host, list]] : []))));
 	}
-	return { ...world, vms: new Map(lists.flat()) };
+	return { ...world, vms: new Map([...lists, ...paced].flat()) };
 }
 
 /**
