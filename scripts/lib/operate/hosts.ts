@@ -9,6 +9,7 @@ import { InputError } from '#core/base/errors.ts';
 import { type Plan, plan as planOf } from '#core/decide/plan.ts';
 import { countText, escapeBidiControls, timeText } from '#core/messages/text.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
+import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import type { HostFacts, World } from '#core/model/world.ts';
 import { readServices } from '#core/observe/nova.ts';
 import { type Call, defineCommand, type Result } from '../cli/command.ts';
@@ -72,15 +73,42 @@ function reasonsByHost(plan: Plan, findings: readonly Finding[], kvPrefix: strin
 const novaText = ({ nova }: HostRow) =>
 	nova ? `${nova.is_enabled ? 'enabled' : 'disabled'}${nova.is_up ? '' : ', down'}` : '?';
 
-/** Returns the compute services by Consul's names, and the numbers of VMs by Nova's. Both are empty if Nova fails. */
-async function readNova(world: World, { nova }: OperatorContext) {
-	const [services, counts] = nova
-		? await Promise.all([world.services ?? readServices(nova, world), nova.readVmCounts()])
-		: [];
-	return {
-		services: services?.ok ? services.byHost : undefined,
-		vmCounts: counts?.ok ? counts.value : undefined,
-	};
+/** Up to this many hosts are counted singly, which spares Nova the VMs of all others. */
+const maxHostsCountedSingly = 16;
+/** Nova is asked for no further page of hosts after this time. */
+const countingSeconds = 10;
+
+/** Returns the numbers of VMs by the hosts' names in Nova. It lacks a host that Nova has not shown in time. */
+async function readVmCounts(
+	names: readonly string[],
+	isEveryHost: boolean,
+	operator: OperatorContext,
+) {
+	const { nova, patientNova, clock } = operator;
+	if (!nova || names.length === 0) return null;
+	if (!isEveryHost && names.length <= maxHostsCountedSingly) {
+		const counts = await mapWithLimit(names, maxParallelRequests, async (name) => {
+			const ids = await nova.readVmIds(name);
+			return ids.ok ? [[name, ids.value.length] as const] : [];
+		});
+		return new Map(counts.flat());
+	}
+	const endsAt = clock.uptime() + countingSeconds;
+	const counts = await (patientNova ?? nova).readVmCounts(() => clock.uptime() < endsAt);
+	return counts.ok ? counts.value : null;
+}
+
+/** Returns the compute services by Consul's names, and the numbers of these hosts' VMs by Nova's. Both are empty if Nova fails. */
+async function readNova(
+	hosts: readonly string[],
+	isEveryHost: boolean,
+	world: World,
+	operator: OperatorContext,
+) {
+	const listed = operator.nova && (world.services ?? (await readServices(operator.nova, world)));
+	const services = listed?.ok ? listed.byHost : undefined;
+	const names = hosts.flatMap((host) => services?.get(host)?.host ?? []);
+	return { services, vmCounts: await readVmCounts(names, isEveryHost, operator) };
 }
 
 function hostTable(rows: readonly HostRow[], { world }: Plan): Output {
@@ -140,7 +168,7 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const known = new Set(reasons.keys());
 	const names = operands.length > 0 ? resolveHosts(operands, known) : [...known];
 	const reportOn = hostReportsOf(plan, linkFindings(plan));
-	const { services, vmCounts } = await readNova(world, operator);
+	const { services, vmCounts } = await readNova(names, operands.length === 0, world, operator);
 	const rows = names.sort(compareNaturally).map((host): HostRow => {
 		const [{ facts, networks, power }, reason] = [reportOn(host), reasons.get(host)];
 		const service = services?.get(host);
@@ -193,6 +221,8 @@ export const hosts = defineCommand({
 		[
 			'The command asks no BMC. A host that is up on any network has power, and for the others',
 			'the last reading of the BMC is shown. The exit code is 0 even if hosts are unprotected.',
+			'In a large cloud, Nova may not count the VMs of all hosts within ten seconds. The others',
+			'then have a question mark: name up to 16 hosts to get their numbers.',
 		],
 	],
 	run,

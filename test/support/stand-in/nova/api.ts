@@ -129,12 +129,14 @@ function listHypervisors(request: NovaRequest): ApiResponse {
 	const found = nova.services.filter(({ host }) => host.includes(pattern ?? ''));
 	if (pattern !== null && found.length === 0)
 		return refusal(404, `No hypervisor matching '${pattern}' could be found.`);
+	const existing =
+		query.get('with_servers') === 'true'
+			? nova.servers.filter(({ status }) => status !== 'DELETED')
+			: [];
+	const serversByHost = Map.groupBy(existing, hostOf);
 	const hypervisors = found.map((service) => {
-		if (query.get('with_servers') !== 'true') return hypervisorFields(service);
-		const servers = nova.servers
-			.filter((server) => hostOf(server) === service.host && server.status !== 'DELETED')
-			.map(({ id, name }) => ({ uuid: id, name }));
-		return { ...hypervisorFields(service), ...(servers.length > 0 && { servers }) };
+		const servers = serversByHost.get(service.host)?.map(({ id, name }) => ({ uuid: id, name }));
+		return { ...hypervisorFields(service), ...(servers && { servers }) };
 	});
 	return pattern === null ? page(request, 'hypervisors', hypervisors) : { json: { hypervisors } };
 }

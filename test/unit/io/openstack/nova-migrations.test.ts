@@ -25,7 +25,12 @@ test('a VM is migrated off a disabled host, and back only once that is enabled',
 	answerOf(await nova.disable(await readService(), 'patch'));
 	assert.equal((await readService()).disabledReason, 'patch');
 	assert.deepEqual([await migrate(null), await migrate('n1')], ['n2', 'n2']);
-	assert.deepEqual(Object.fromEntries(answerOf(await nova.readVmCounts())), { n1: 0, n2: 1 });
+	const countVms = async (hasTime: boolean) =>
+		Object.fromEntries(answerOf(await nova.readVmCounts(() => hasTime)));
+	const { pageSize } = standIn.nova;
+	standIn.nova.pageSize = 1;
+	assert.deepEqual([await countVms(true), await countVms(false)], [{ n1: 0, n2: 1 }, { n1: 0 }]);
+	standIn.nova.pageSize = pageSize;
 	answerOf(await nova.enable(await readService()));
 	assert.equal(await migrate('n1'), 'n1');
 
