@@ -6,11 +6,14 @@ import { isSuccess, postJson, requestEachUrl, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';
 import { parseAlerts, parseEvent } from './schemas.ts';
 
-/**
- * In seconds. The GET and the POST together end before `eventLimits.programTimeoutMs` even if one
- * Alertmanager hangs, or two are unreachable.
- */
+/** In seconds, for each Alertmanager. */
 const timeouts = { connect: 4, total: 8 };
+
+/**
+ * The GETs run one after the other. This is enough if one Alertmanager hangs, or two are unreachable. However
+ * many hang, it leaves the POST its time within `eventLimits.programTimeoutMs`.
+ */
+const maxListingMs = 9500;
 
 function parseLabels(args: readonly string[]): Labels {
 	return Object.fromEntries(
@@ -35,10 +38,14 @@ export const alertmanager: Receiver = {
 			'--data-urlencode',
 			`filter=${name}="${value}"`,
 		]);
-		const listed = await requestEachUrl(file, { args: ['--get', ...filters], timeouts });
 		// The alert is posted even if the GET fails. The error is thrown later, so the event is sent
 		// again: it may be an all-clear, and Alertmanager ignores a repeat.
 		const errors: unknown[] = [];
+		const listing = { args: ['--get', ...filters], timeouts, maxMs: maxListingMs };
+		const listed = await requestEachUrl(file, listing).catch((error: unknown) => {
+			errors.push(error);
+			return { exitCode: 0, answers: [] };
+		});
 		const firing = listed.answers.flatMap(({ status, body }) => {
 			try {
 				return isSuccess(status) ? parseAlerts(body) : [];

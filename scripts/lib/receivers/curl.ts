@@ -15,14 +15,19 @@ interface CurlCall {
 	readonly args: readonly string[];
 	readonly input?: string;
 	readonly timeouts?: Timeouts | undefined;
+	/** The time for all URLs together. */
+	readonly maxMs?: number;
 }
 
 /** `args` follow the file, so it cannot override them. */
-export function runCurl(file: string, { args, input, timeouts }: CurlCall): Promise<ToolResult> {
+export function runCurl(
+	file: string,
+	{ args, input, timeouts, maxMs }: CurlCall,
+): Promise<ToolResult> {
 	const { connect = 15, total = 15 } = timeouts ?? {};
 	const limits = ['--connect-timeout', `${connect}`, '--max-time', `${total}`];
 	const options = ['-q', '--silent', '--show-error', ...limits, '--config', file];
-	return runTool('curl', [...options, ...args], input);
+	return runTool('curl', [...options, ...args], input, process.env, maxMs);
 }
 
 /** The failures that mail and HTTP have in common, by curl's exit code. */
@@ -48,18 +53,31 @@ export interface HttpResult {
 }
 
 export async function requestEachUrl(file: string, call: CurlCall): Promise<HttpResult> {
-	const args = [...call.args, '--write-out', '\\nhostmonitor-status %{http_code}\\n'];
+	const args = [...call.args, '--write-out', '\\nhostmonitor-status %{http_code} %{urlnum}\\n'];
 	const { exitCode, stdout } = await runCurl(file, { ...call, args });
-	const answers = [...stdout.matchAll(/(.*?)\nhostmonitor-status (\d+)\n/gs)];
+	const answers = [...stdout.matchAll(/(.*?)\nhostmonitor-status (\d+) (\d*)\n/gs)];
+	// Parallel requests end in any order.
+	answers.sort((a, b) => Number(a[3]) - Number(b[3]));
 	return {
 		exitCode,
 		answers: answers.map(([, body = '', status]) => ({ status: Number(status), body })),
 	};
 }
 
+/**
+ * Posts to all URLs at once, because URLs that hang would otherwise use up the time of those after
+ * them. curl then mixes the bodies of their answers, so only the statuses are of use.
+ */
 export const postJson = (file: string, input: string, timeouts?: Timeouts): Promise<HttpResult> =>
 	requestEachUrl(file, {
-		args: ['--header', 'Content-Type: application/json', '--data-binary', '@-'],
+		args: [
+			'--parallel',
+			'--parallel-immediate',
+			'--header',
+			'Content-Type: application/json',
+			'--data-binary',
+			'@-',
+		],
 		input,
 		timeouts,
 	});

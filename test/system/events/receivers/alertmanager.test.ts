@@ -101,6 +101,16 @@ test('if one Alertmanager is down, the other gets the alarm, and the event is se
 	assert.deepEqual(await firingIn('b'), ['host-waits compute-7']);
 });
 
+test('Alertmanagers that hang keep no other from getting the alarm', async (t) => {
+	const hanging = createServer(() => {});
+	await once(hanging.listen(0, '127.0.0.1'), 'listening');
+	t.after(() => hanging.close().closeAllConnections());
+	const line = `url = "http://127.0.0.1:${(hanging.address() as AddressInfo).port}/api/v2/alerts"\n`;
+	const sent = send('alertmanager', line.repeat(3) + options, eventOf(), 'cloud=h');
+	await assert.rejects(sent, /\(url 1, 2, 3 of 4\)/);
+	assert.deepEqual(await firingIn('h'), ['host-waits compute-7']);
+});
+
 test('the test event causes a notification', async () => {
 	await sendTest('alertmanager', options);
 	await untilNotified('firing', 'kind', 'test');
