@@ -15,7 +15,7 @@
  *     --bond           leaves out the cloud with three cables
  *     --publish        stores the rows' figures for the manual, and draws docs/year.svg anew
  *     --wait SECONDS   sets Masakari's wait in all rows
- *     --vms COUNT      sets the number of VMs on a host, which is 1
+ *     --vms COUNT      sets the number of VMs on a host, which is 20
  *     --slow-switches  doubles the time in which a switch restarts
  *
  * So does `npm run bench -- guests`, which needs root and 35 minutes. It measures the downtime of
@@ -23,6 +23,7 @@
  *
  * And so does `npm run bench -- storm [HOSTS…]`, which needs root. It measures large outages.
  * `npm run bench -- cost [--base DIST] [HOSTS…]` measures each check and command in the recommended configuration.
+ * `npm run bench -- trouble [--base DIST]` measures whether trouble in one place slows work elsewhere.
  */
 
 import { join } from 'node:path';
@@ -213,6 +214,11 @@ async function main(): Promise<number> {
 		for (const setup of ['fencing', 'fping'])
 			await execa({ cwd: root, stdio: 'inherit' })`sh test/support/setup/${setup}`;
 		return await benchmarkInNamespace('cost', process.argv.slice(3));
+	}
+	if (process.argv[2] === 'trouble') {
+		if (process.argv.includes('--real-nova'))
+			await execa({ cwd: root, stdio: 'inherit' })`sh test/support/setup/openstack`;
+		return await benchmarkInNamespace('trouble', process.argv.slice(3));
 	}
 	if (process.argv[2] === 'year')
 		return await runBundled('scripts/dev/bench/year/main.ts', process.argv.slice(3));

@@ -19,6 +19,7 @@ import { type RecommendedCloud, startRecommendedCloud } from './recommended-clou
 
 const defaultSizes = [10, 500, 5000];
 const rackSize = 40;
+const maxCycleGapMs = 20_000;
 const limits = { forecastFactor: 4, requests: 10 };
 /** A forecast is stopped after this time, and then counts with the CPU time that it has used. */
 const forecastTimeoutSeconds = 45;
@@ -33,10 +34,18 @@ const figuresOf = ({ cpuSeconds, childCpuSeconds, peakMb, requests, kvWrites }: 
 	writes: kvWrites,
 });
 
-/** The commands that read the cloud. The others only write a key, or do not depend on its size. */
-const commandsOf = (host: string, emptyHost: string): Readonly<Record<string, string[]>> => ({
+/**
+ * The commands that read the cloud. The others only write a key, or do not depend on its size. `host` fails
+ * with the rack, and `emptyHost` has been drained.
+ */
+const commandsOf = (
+	host: string,
+	healthyHost: string,
+	emptyHost: string,
+): Readonly<Record<string, string[]>> => ({
 	status: ['status'],
 	hosts: ['hosts'],
+	'hosts, of one host': ['hosts', healthyHost],
 	explain: ['explain', host],
 	'explain, empty host': ['explain', emptyHost],
 	vms: ['vms'],
@@ -46,6 +55,22 @@ const commandsOf = (host: string, emptyHost: string): Readonly<Record<string, st
 	'history --by-project': ['history', '--by-project'],
 	'maintenance --dry-run': ['maintenance', host, '--reason', 'bench', '--dry-run'],
 	'recover --dry-run': ['recover', host, '--reason', 'bench', '--dry-run'],
+	'recover --power-off --dry-run': [
+		'recover',
+		host,
+		'--power-off',
+		'--reason',
+		'bench',
+		'--dry-run',
+	],
+	'drain --dry-run': ['drain', healthyHost, '--reason', 'bench', '--dry-run'],
+	'maintenance --clear --move-back --dry-run': [
+		'maintenance',
+		'--clear',
+		emptyHost,
+		'--move-back',
+		'--dry-run',
+	],
 	'restart-vms --dry-run': ['restart-vms', host, '--dry-run'],
 	'return --dry-run': ['return', host, '--dry-run'],
 	metrics: ['metrics'],
@@ -58,11 +83,23 @@ async function measureEach(state: string, cloud: RecommendedCloud, figures: Figu
 		figures.set(`${state}: ${name}`, figuresOf(run));
 		console.error(`${cloud.names.length} hosts, ${state}: ${name}: ${run.text.split('\n')[0]}`);
 	};
-	for (const name of ['pipeline', 'events', 'fencing', 'room', 'masakari'] as const)
+	// Consul runs no check here, and without a cycle now and then the controller would count as failed.
+	let cycledAt = performance.now();
+	const cycleIfDue = async () => {
+		if (performance.now() - cycledAt < maxCycleGapMs) return;
+		await cloud.runCheck('pipeline');
+		cycledAt = performance.now();
+	};
+	for (const name of ['pipeline', 'events', 'fencing', 'room', 'masakari'] as const) {
+		await cycleIfDue();
+		// A process that finds its own output at the agent would go on for minutes.
+		if (name === 'events') await cloud.setCheckOutput(name, '');
 		record(`check ${name}`, await cloud.runCheck(name));
+	}
 	for (const [name, argv] of Object.entries(
-		commandsOf(cloud.names[0] ?? '', cloud.names.at(-1) ?? ''),
+		commandsOf(cloud.names[0] ?? '', cloud.names.at(-2) ?? '', cloud.names.at(-1) ?? ''),
 	)) {
+		await cycleIfDue();
 		const run = await cloud.run('scripts/hostmonitor', ...argv);
 		// An earlier release may lack the command.
 		if (run.exitCode !== 64) record(name, run);
@@ -89,6 +126,7 @@ async function measureRest(cloud: RecommendedCloud, figures: Figures) {
 	await Promise.all(
 		repeatingChecks.map(async ([name, ...args]) => {
 			// This first process ends after one run, and gives the agent the output that the next one needs.
+			await cloud.setCheckOutput(name, '');
 			await cloud.runCheck(name);
 			const run = await cloud.runCheck(name, ...args);
 			rates.set(name, figuresOf(run).s / (run.wallSeconds + intervalSecondsOf(name)));
@@ -154,7 +192,7 @@ function printFigures(hostCount: number, figures: Figures, base: Figures | undef
 				22,
 			);
 		});
-		console.log(`  ${name.padEnd(40)}${cells.join('').trimEnd()}`);
+		console.log(`  ${name.padEnd(56)}${cells.join('').trimEnd()}`);
 	}
 }
 

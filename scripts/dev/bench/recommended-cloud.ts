@@ -3,10 +3,11 @@
  * VMs on each host, five failover segments, and the real `fence_ipmilan`.
  */
 
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import { type CheckName, checkLimits } from '#core/model/time-limits.ts';
 import {
+	type LargeInstallation,
 	type MeasuredRun,
 	startLargeInstallation,
 } from '#test/support/clusters/large-installation.ts';
@@ -14,22 +15,37 @@ import { fencingToolsDir } from '#test/support/fence/bmc.ts';
 import { startManyBmcs } from '#test/support/fence/many-bmcs.ts';
 import { readRecommended } from '#test/support/recommended.ts';
 import { newServer } from '#test/support/stand-in/nova/state.ts';
+import { startBroker } from './broker.ts';
 
 const vmSizesMb = [1, 2, 2, 4, 4, 8, 8, 16, 16, 32, 64].map((gb) => gb * 1024);
 const vmsPerHost = 20;
 const meanUsedMb = (vmsPerHost * vmSizesMb.reduce((a, b) => a + b)) / vmSizesMb.length;
 
+/** Completes the records of the first fencing check, which in a large cloud would take many runs. */
+async function recordAllBmcsAsRead({ names, file, kv }: LargeInstallation): Promise<void> {
+	const forAllHosts = <T>(value: T) => Object.fromEntries(names.map((name) => [name, value]));
+	const path = file('cache/healthy-bmcs.json');
+	// A small cloud has all BMCs read in each run.
+	if (!existsSync(path)) return;
+	const hosts = forAllHosts({ at: Date.now(), identity: 'own' });
+	writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), hosts }));
+	const progress = { version: 1, read: forAllHosts(true), left: [] };
+	await kv.put('bmcs-read/controller-1', JSON.stringify(progress));
+}
+
 export type RecommendedCloud = Awaited<ReturnType<typeof startRecommendedCloud>>;
 
-/** `dist` has the executables. The last host has no VMs. */
+/** `dist` has the executables. The VMs of the last host have been migrated to others. */
 export async function startRecommendedCloud(hostCount: number, dist: string) {
 	const cloud = await startLargeInstallation(hostCount, { dist, segmentCount: 5 });
 	const { names, file, openStack } = cloud;
 	const { nova } = openStack;
-	nova.servers = Array.from({ length: (hostCount - 1) * vmsPerHost }, (_, i) => {
+	nova.servers = Array.from({ length: hostCount * vmsPerHost }, (_, i) => {
 		const [host = '', ram] = [names[Math.floor(i / vmsPerHost)], vmSizesMb[i % vmSizesMb.length]];
 		return newServer(i + 1, host, ram, { imageId: null });
 	});
+	for (const [i, server] of nova.servers.slice(-vmsPerHost).entries())
+		nova.migrateLive(server, names[i % (hostCount - 1)] ?? null, 'admin');
 	const setMemoryUse = (share: number) => {
 		for (const service of nova.services) service.memoryMb = Math.round(meanUsedMb / share);
 	};
@@ -45,13 +61,13 @@ export async function startRecommendedCloud(hostCount: number, dist: string) {
 	});
 	writeFileSync(file('fencing.yaml'), `hosts:\n${entries.join('')}`);
 
+	const { api: broker, rabbitmq } = await startBroker(cloud);
 	const recommended = parse(readRecommended('block').yaml);
 	cloud.configure({
 		...recommended,
 		fencing: { ...recommended.fencing, file: file('fencing.yaml') },
 		masakari: { wait: recommended.masakari.wait, retrying_engines: 1 },
-		// This cloud has no broker.
-		rabbitmq: 'none',
+		rabbitmq,
 		// The rack must stay held while it is measured.
 		storm: { recover_after: '1h' },
 		events: { run: ['/bin/true'] },
@@ -70,14 +86,15 @@ export async function startRecommendedCloud(hostCount: number, dist: string) {
 	for (const name of Object.keys(checkLimits)) await cloud.setCheckOutput(name, '');
 	for (const name of ['pipeline', 'room', 'masakari', 'pipeline', 'events'] as const)
 		await runCheck(name);
-	for (let runs = 0; runs < 10; runs++)
-		if (!/bmcs-|later runs/.test((await runCheck('fencing')).text)) break;
+	await runCheck('fencing');
+	await recordAllBmcsAsRead(cloud);
+	await runCheck('pipeline');
 	setAgent(`exec ${fencingToolsDir}/fence_ipmilan`);
 
 	return {
 		...cloud,
 		runCheck,
 		setMemoryUse,
-		close: async () => void (await Promise.all([cloud.close(), closeBmcs()])),
+		close: async () => void (await Promise.all([cloud.close(), closeBmcs(), broker.close()])),
 	};
 }

@@ -82,15 +82,18 @@ function fencingText(names: readonly string[], agent: string): string {
 	return `defaults: {"options": {"password": "secret", "username": "admin"}}\nhosts:\n${entries.join('')}`;
 }
 
+export const largeCloudNames = (hostCount: number): string[] =>
+	Array.from({ length: hostCount }, (_, i) => {
+		return `compute-${String(i + 1).padStart(4, '0')}.az1.cloud.example.org`;
+	});
+
 export type LargeInstallation = Awaited<ReturnType<typeof startLargeInstallation>>;
 
 export async function startLargeInstallation(
 	hostCount: number,
 	{ dist = fromRoot('dist'), segmentCount = 1 } = {},
 ) {
-	const names = Array.from({ length: hostCount }, (_, i) => {
-		return `compute-${String(i + 1).padStart(4, '0')}.az1.cloud.example.org`;
-	});
+	const names = largeCloudNames(hostCount);
 	const cloud = await startCloud({ controllers: 1, computes: 0, args: withoutGossipProbes });
 	const controller = cloud.host('controller-1');
 	const hub = controller.agent(cloud.hub).http;
@@ -220,6 +223,8 @@ export async function startLargeInstallation(
 		},
 		/** The hosts run on and send heartbeats, as behind a firewall. */
 		cutOffAgents: (failing: readonly string[]) => hosts.fail(failing),
+		cutOffNetwork: (failing: readonly string[], network: string) =>
+			hosts.fail(failing, [controller.agent(network)]),
 		/** Delays every answer of Nova and Masakari. Call it before the first login. */
 		async slowDownApis(delayMs: number): Promise<void> {
 			openStack.keystone.catalog = catalogOf({
