@@ -123,7 +123,7 @@ const smallParts: Readonly<Record<string, (cloud: LargeInstallation) => Promise<
 };
 
 function ratioText({ what, value, usual, limit }: Ratio): string {
-	const text = (number: number) => (number === Infinity ? 'never' : number.toFixed(2));
+	const text = (number: number) => (number === Infinity ? 'never' : number.toPrecision(3));
 	return `${what}: ${text(value)} / ${text(usual)} = ${text(value / usual)}, limit ${limit}`;
 }
 
