@@ -7,10 +7,12 @@
  */
 
 import type { EpochMs } from '../../base/time.ts';
+import { isPowerOffCommitted } from '../../model/incident.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from './evaluate.ts';
+import { hasFailedInAllViews } from './failed-before-shutdown.ts';
 import { awaitsNotification } from './state.ts';
 
 /** The `who` of such a maintenance. It cannot be an operator's name, which always contains `@`. */
@@ -23,7 +25,7 @@ export const isShutdownMaintenance = (maintenance: HostFacts['maintenance']): bo
  * Returns the maintenance of a host that is shutting down. An operator's maintenance is kept,
  * unless it would end before the agents have stopped.
  */
-export function shutdownMaintenance(existing: HostOverride | null, now: EpochMs): HostOverride {
+function shutdownMaintenance(existing: HostOverride | null, now: EpochMs): HostOverride {
 	if (
 		existing &&
 		existing.who !== shutdownAuthor &&
@@ -37,6 +39,19 @@ export function shutdownMaintenance(existing: HostOverride | null, now: EpochMs)
 		at: now,
 		until: now + timersMs.shutdownMaintenance,
 	};
+}
+
+/**
+ * Returns how a controller's shutdown changes its maintenance, or null if it must get none. A BMC may answer a
+ * power-off by shutting the host down gracefully, and that must not hold the recovery that has caused it.
+ */
+export function maintenanceAtShutdown(
+	host: string,
+	world: Pick<World, 'stored' | 'settings' | 'now'>,
+) {
+	if (isPowerOffCommitted(world.stored.incidents[host]?.value) || hasFailedInAllViews(host, world))
+		return null;
+	return (existing: HostOverride | null) => shutdownMaintenance(existing, world.now);
 }
 
 /**
