@@ -18,7 +18,7 @@ import { reasons } from '../messages/reasons.ts';
 import { rekeyByHost } from '../model/host-match.ts';
 import { harmfulStepOf, type MigratingVm, markFactsOf } from '../model/migration.ts';
 import type { ComputeService, ComputeServices, Vm, VmsOnHost } from '../model/openstack.ts';
-import { mapWithLimit } from '../model/selection.ts';
+import { fromRandomStart, mapWithLimit } from '../model/selection.ts';
 import { needsVmLists } from '../model/settings.ts';
 import { isInMigration } from '../model/vm-condition.ts';
 import type { World } from '../model/world.ts';
@@ -123,6 +123,9 @@ const maxParallelVmLists = 32;
 /** The list of a host that is only waiting is read again after this time. One observation renews only a few. */
 const [heldListAgeMs, maxRenewedLists] = [300_000, 4];
 
+/** So many lists that time out use up one run's time for a held rack. */
+const maxFailingLists = 4;
+
 /** Returns the kept lists that this observation uses in place of new ones. */
 function usableLists(kept: HeldVms, waiting: readonly string[], { now }: World) {
 	const ageOf = (host: string) => Math.abs(now - (kept.get(host)?.at ?? Infinity));
@@ -179,10 +182,12 @@ export async function readVmsIntoWorld<W extends World>(
 		!cached?.has(host) &&
 		!!nameInMasakari(host, world);
 	const [later, urgent] = [hosts.filter(canWait), hosts.filter((host) => !canWait(host))];
+	// An observation that repeats another is the last before a step, and must not get old.
+	// Each other one begins elsewhere, so that a few hosts whose lists fail do not always use up the time.
+	const inTurn = cached ? [] : fromRandomStart(maxFailingLists, later, context.clock.random);
 	const [lists, paced] = await Promise.all([
 		mapWithLimit(urgent, maxParallelVmLists, listOf),
-		// An observation that repeats another is the last before a step, and must not get old.
-		readAtNovasPace(cached ? [] : later, listOf, context),
+		readAtNovasPace(inTurn, listOf, context, { isOnlyRun: !heldVms }),
 	]);
 	if (waiting.some((host) => renewed.has(host))) {
 		const current = waiting.map(

@@ -19,10 +19,12 @@ export async function readAtNovasPace<T, R>(
 		clock,
 		earlierAnswers,
 	}: Pick<Context, 'earlierAnswers'> & { readonly clock: Pick<Context['clock'], 'uptime'> },
+	{ isOnlyRun = false } = {},
 ): Promise<R[]> {
 	const answers: R[] = [];
 	const timeout = earlierAnswers ? timers.busyNovaResponse : timers.novaResponse;
-	const endsAt = clock.uptime() + 1.5 * timeout;
+	// A command keeps no answers for a later run, so it takes longer.
+	const endsAt = clock.uptime() + Math.max(1.5 * timeout, isOnlyRun ? 5 * timers.novaResponse : 0);
 	for (let size = firstBatchSize; answers.length < items.length && clock.uptime() < endsAt;) {
 		const startedAt = clock.uptime();
 		const batch = items.slice(answers.length, answers.length + size);

@@ -2,7 +2,7 @@
 
 import { UsageError } from '#core/base/errors.ts';
 import { alertName, alertOf, decideAlerts, type Labels, ownLabels } from './alerts.ts';
-import { isSuccess, postJson, requestEachUrl, requireSuccess } from './curl.ts';
+import { type HttpResult, isSuccess, postJson, requestEachUrl, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';
 import { parseAlerts, parseEvent } from './schemas.ts';
 
@@ -42,13 +42,14 @@ export const alertmanager: Receiver = {
 		// again: it may be an all-clear, and Alertmanager ignores a repeat.
 		const errors: unknown[] = [];
 		const listing = { args: ['--get', ...filters], timeouts, maxMs: maxListingMs };
-		const listed = await requestEachUrl(file, listing).catch((error: unknown) => {
+		const listed = await requestEachUrl(file, listing).catch((error: unknown): HttpResult => {
 			errors.push(error);
 			return { exitCode: 0, answers: [] };
 		});
-		const firing = listed.answers.flatMap(({ status, body }) => {
+		const bodies = listed.answers.flatMap(({ status, body }) => (isSuccess(status) ? body : []));
+		const firing = [...bodies, ...(listed.unended ? [listed.unended] : [])].flatMap((body) => {
 			try {
-				return isSuccess(status) ? parseAlerts(body) : [];
+				return parseAlerts(body);
 			} catch (error) {
 				errors.push(error);
 				return [];

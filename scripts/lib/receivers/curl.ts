@@ -50,6 +50,8 @@ export const curlCauseText = (exitCode: number, file: string): string | undefine
 export interface HttpResult {
 	readonly exitCode: number;
 	readonly answers: readonly { readonly status: number; readonly body: string }[];
+	/** A last body, whose status is not known. */
+	readonly unended?: string;
 }
 
 export async function requestEachUrl(file: string, call: CurlCall): Promise<HttpResult> {
@@ -58,9 +60,12 @@ export async function requestEachUrl(file: string, call: CurlCall): Promise<Http
 	const answers = [...stdout.matchAll(/(.*?)\nhostmonitor-status (\d+) (\d*)\n/gs)];
 	// Parallel requests end in any order.
 	answers.sort((a, b) => Number(a[3]) - Number(b[3]));
+	// curl prints a body at once, but buffers its status until the next body. That is lost if curl is killed.
+	const unended = stdout.split(/\nhostmonitor-status \d+ \d*\n/).at(-1);
 	return {
 		exitCode,
 		answers: answers.map(([, body = '', status]) => ({ status: Number(status), body })),
+		...(unended && { unended }),
 	};
 }
 

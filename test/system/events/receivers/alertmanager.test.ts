@@ -101,7 +101,7 @@ test('if one Alertmanager is down, the other gets the alarm, and the event is se
 	assert.deepEqual(await firingIn('b'), ['host-waits compute-7']);
 });
 
-test('Alertmanagers that hang keep no other from getting the alarm', async (t) => {
+test('Alertmanagers that hang keep no other from getting the alarm, nor an earlier one from its all-clear', async (t) => {
 	const hanging = createServer(() => {});
 	await once(hanging.listen(0, '127.0.0.1'), 'listening');
 	t.after(() => hanging.close().closeAllConnections());
@@ -109,6 +109,12 @@ test('Alertmanagers that hang keep no other from getting the alarm', async (t) =
 	const sent = send('alertmanager', line.repeat(3) + options, eventOf(), 'cloud=h');
 	await assert.rejects(sent, /\(url 1, 2, 3 of 4\)/);
 	assert.deepEqual(await firingIn('h'), ['host-waits compute-7']);
+
+	const alarm = groupEventOf('r1');
+	await send('alertmanager', options, alarm, 'cloud=i');
+	const allClear = groupEventOf('r1', alarm);
+	await assert.rejects(send('alertmanager', `${options}\n${line.repeat(2)}`, allClear, 'cloud=i'));
+	assert.deepEqual(await firingIn('i'), ['host-back']);
 });
 
 test('the test event causes a notification', async () => {
