@@ -17,6 +17,13 @@ const includedSteps = {
 	'recover-despite-disks': ['recover'],
 	'recover-despite-disks-if-seen-off': ['recover', 'recover-if-seen-off', 'recover-despite-disks'],
 	'delete-queue-and-recover': ['recover', 'recover-despite-disks'],
+	'delete-queue-and-recover-if-seen-off': [
+		'recover',
+		'recover-if-seen-off',
+		'recover-despite-disks',
+		'recover-despite-disks-if-seen-off',
+		'delete-queue-and-recover',
+	],
 	/** Only its local disks still hold the host. */
 	'decide-on-disks': ['recover', 'recover-despite-disks'],
 	'decide-on-disks-if-seen-off': [

@@ -52,7 +52,7 @@ export function withStepOfOlderAlarm(
 			isAboutFailure(trigger) &&
 			!isDecisionOnDisks(trigger.step) &&
 			// That release had no such holds.
-			trigger.step !== 'delete-queue-and-recover' &&
+			!trigger.step?.startsWith('delete-queue') &&
 			trigger.code !== 'held-by-migration');
 	const steps = triggers
 		.filter((trigger) => isSameTrouble(trigger) && hasSameHost(hostsOfTrigger(trigger)))
