@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { type DowntimeRecord, downtimeLimits } from '#checks/model/downtime.ts';
 import { publishReports } from '#checks/pipeline/publish-reports.ts';
 import { recordDowntime } from '#checks/pipeline/record-downtime.ts';
+import { newIndex } from '#checks/report/downtime/folder-index.ts';
 import { nameOfRecord, prefixesOf } from '#checks/report/downtime/record-names.ts';
 import { WriteError } from '#core/base/errors.ts';
 import { plan } from '#core/decide/plan.ts';
@@ -32,8 +33,11 @@ function recordOf(
 
 const keyOf = ({ host, at }: DowntimeRecord) => `downtime/${nameOfRecord(host, at)}`;
 
+/** This release has kept the folder since its oldest record. */
 function sandboxWith(records: readonly DowntimeRecord[]): Sandbox {
 	const sandbox = createSandbox(healthyHosts);
+	const since = Math.min(now, ...records.map(({ at }) => at));
+	sandbox.kv.putCas('downtime/', JSON.stringify({ ...newIndex([], since), inspected_at: now }), 0);
 	for (const record of records) sandbox.kv.putCas(keyOf(record), JSON.stringify(record), 0);
 	return sandbox;
 }
