@@ -13,26 +13,10 @@ const includedSteps = {
 	/** Look for the cause. No command helps, or the hold ends without one. */
 	'check-host': [],
 	recover: [],
-	'recover-if-seen-off': ['recover'],
 	'recover-despite-disks': ['recover'],
-	'recover-despite-disks-if-seen-off': ['recover', 'recover-if-seen-off', 'recover-despite-disks'],
 	'delete-queue-and-recover': ['recover', 'recover-despite-disks'],
-	'delete-queue-and-recover-if-seen-off': [
-		'recover',
-		'recover-if-seen-off',
-		'recover-despite-disks',
-		'recover-despite-disks-if-seen-off',
-		'delete-queue-and-recover',
-	],
 	/** Only its local disks still hold the host. */
 	'decide-on-disks': ['recover', 'recover-despite-disks'],
-	'decide-on-disks-if-seen-off': [
-		'recover',
-		'recover-if-seen-off',
-		'recover-despite-disks',
-		'recover-despite-disks-if-seen-off',
-		'decide-on-disks',
-	],
 
 	// The host runs.
 	'repair-link': [],
@@ -48,7 +32,6 @@ const includedSteps = {
 	/** `evacuate_vms` is at work, and another alert follows if it stops. */
 	'await-evacuate-vms': ['remove-cause-before-retry'],
 	'restart-vms': ['await-evacuate-vms'],
-	'restart-vms-if-seen-off': ['restart-vms', 'await-evacuate-vms'],
 	'enable-destination': ['restart-vms', 'await-evacuate-vms'],
 	'end-rebuild': ['await-evacuate-vms'],
 	'start-moved-vms': [],
@@ -76,8 +59,19 @@ const includedSteps = {
 	'change-address': [],
 } as const;
 
+/** These steps have a second form, whose command has `--is-off`. */
+type StepWithIsOff =
+	| 'recover'
+	| 'recover-despite-disks'
+	| 'delete-queue-and-recover'
+	| 'decide-on-disks'
+	| 'restart-vms';
+
 /** A hold whose remedy is a command of its own has its cause as its step. */
-export type Step = keyof typeof includedSteps | keyof FindingFacts | keyof Causes;
+export type Step =
+	keyof typeof includedSteps | `${StepWithIsOff}-if-seen-off` | keyof FindingFacts | keyof Causes;
+
+const withoutIsOff = (step: string) => step.replace(/-if-seen-off$/, '');
 
 const included: Readonly<Record<string, readonly Step[] | undefined>> = includedSteps;
 
@@ -96,6 +90,8 @@ function includesAllVms(told: string, needed: string): boolean {
 export const includesStep = (told: string, needed: string): boolean =>
 	includesAllVms(told, needed) ||
 	!!included[told]?.some((step) => step === needed) ||
+	// The form with `--is-off` gives both forms of all that its plain form gives.
+	(told !== withoutIsOff(told) && includesStep(withoutIsOff(told), withoutIsOff(needed))) ||
 	// Each better step leads to `restart-vms`, too.
 	(needed === 'bring-vms-back' && told !== 'await-evacuate-vms' && isForDownVms(told));
 
