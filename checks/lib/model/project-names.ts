@@ -47,10 +47,10 @@ export function withListedProjects(
 }
 
 /** Keystone prints a uuid without its dashes, and other tools with them. */
-const plainId = (id: string) => id.trim().toLowerCase().replaceAll('-', '');
+export const plainId = (id: string): string => foldName(id).replaceAll('-', '');
 
 /** Keystone compares names without regard to case. */
-const foldName = (name: string) => name.trim().normalize().toLowerCase();
+export const foldName = (name: string): string => name.trim().normalize().toLowerCase();
 
 /** Returns those of `ids` that a word means: the one with this id, or else all with this name. */
 export function findProjects(word: string, ids: readonly string[], names: ProjectNames): string[] {

@@ -1,7 +1,7 @@
 /** The two answers of `history` that are about VMs, `--vms` and `--by-project`, as text, JSON or CSV. */
 
 import type { DowntimeIndex, DowntimeRecord } from '#checks/model/downtime.ts';
-import { findProjects } from '#checks/model/project-names.ts';
+import { findProjects, plainId } from '#checks/model/project-names.ts';
 import {
 	cutOffPeriodsOf,
 	type DownPeriod,
@@ -57,8 +57,7 @@ function selectProjects(values: readonly string[], seen: readonly string[], know
 	// A name may contain a comma itself.
 	const words = values.flatMap((value) => (isKnown(value) ? value : value.split(',')));
 	const idOf = (word: string) => {
-		const plainId = word.trim().toLowerCase().replaceAll('-', '');
-		if (!isKnown(word) && /^[0-9a-f]{32}$/.test(plainId)) return plainId;
+		if (!isKnown(word) && /^[0-9a-f]{32}$/.test(plainId(word))) return plainId(word);
 		return resolveProject(word, ids, known, 'no known project has this id or name');
 	};
 	return new Set(words.map(idOf));

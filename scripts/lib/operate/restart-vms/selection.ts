@@ -1,6 +1,6 @@
 /** `--vm`, `--project` and `--except`: which of the VMs that are down `restart-vms` takes, and in which order. */
 
-import { findProjects } from '#checks/model/project-names.ts';
+import { findProjects, foldName, plainId } from '#checks/model/project-names.ts';
 import { InputError } from '#core/base/errors.ts';
 import { nameListText } from '#core/messages/text.ts';
 import { isPattern, matchesGlob } from '#core/model/host-match.ts';
@@ -19,15 +19,12 @@ interface Candidate {
 	readonly project?: string;
 }
 
-const fold = (text: string) => text.trim().normalize().toLowerCase();
-/** A uuid may be typed without its dashes. */
-const isSameId = (word: string, id: string) =>
-	fold(word).replaceAll('-', '') === fold(id).replaceAll('-', '');
-
 /** An exact name goes before another case, and before a pattern. */
 const findVms = (word: string, vms: readonly Candidate[]): Candidate[] => {
-	const exact = vms.filter(({ id, name }) => name === word || isSameId(word, id));
-	return exact.length > 0 ? exact : vms.filter(({ name }) => matchesGlob(fold(word), fold(name)));
+	const exact = vms.filter(({ id, name }) => name === word || plainId(word) === plainId(id));
+	return exact.length > 0
+		? exact
+		: vms.filter(({ name }) => matchesGlob(foldName(word), foldName(name)));
 };
 
 /** A name may contain a comma or a space itself. */
