@@ -191,10 +191,11 @@ function affectedVmsOf(members: Members, plan: Plan) {
 /** Returns what decides the options of one `recover` for all of these hosts. */
 function recoverFactsOf(members: Members, plan: Plan) {
 	const hosts = members.flatMap(({ host }) => host ?? []);
-	const bmcs = hosts.map((host) => bmcSituationOf(host, plan));
+	const bmcByHost = new Map(hosts.map((host) => [host, bmcSituationOf(host, plan)]));
+	const bmcs = [...bmcByHost.values()];
 	// The hold also has what the other controllers have read, and counts an overdue reading as no answer.
 	const isSwitchable = (found: Finding) =>
-		bmcSituationOf(found.host ?? '', plan).offersPowerOff &&
+		bmcByHost.get(found.host ?? '')?.offersPowerOff &&
 		!holdsOf(found).some((hold) => hold.kind === 'fell-together' && hold.power === 'nothing');
 	const mayLoseDisks = members
 		.flatMap(holdsOf)
