@@ -1,6 +1,6 @@
 /** Forwards the effects of one simulated process to the model's invariant checker. */
 
-import type { ControllerState, Observer } from '#cli/simulator/context.ts';
+import type { ControllerState, Observer } from '#cli/simulator/environment.ts';
 import type { Timeline } from '#cli/simulator/timeline.ts';
 import { classifyPostResult } from '#core/protocol/masakari.ts';
 import type { Actor, InvariantChecker } from './invariant-checker.ts';
