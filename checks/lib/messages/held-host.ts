@@ -5,8 +5,8 @@
 
 import { causeText } from '#core/messages/hold-causes.ts';
 import { nameListText, networksText, overrideText, timeText } from '#core/messages/text.ts';
+import type { WithheldRecovery } from '#core/model/history.ts';
 import { type Hold, isOnlyObserved } from '#core/model/hold.ts';
-import type { WithheldRecovery } from '#core/model/incident.ts';
 import type { Situation } from '../model/finding.ts';
 import type { HeldHostFacts } from '../model/finding-facts.ts';
 import { type HeldHost, isHealthy } from './hold-remedies.ts';

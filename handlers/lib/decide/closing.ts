@@ -5,9 +5,9 @@
 
 import type { EpochMs } from '../base/time.ts';
 import { describeHold } from '../messages/hold-causes.ts';
+import type { HeldOutage } from '../model/history.ts';
 import {
 	type ClosedIncident,
-	type HeldOutage,
 	hasMovedAllVms,
 	type Incident,
 	isPowerOffCommitted,

@@ -4,9 +4,9 @@
  */
 
 import type { EpochMs } from '../base/time.ts';
+import { hostOfRecord } from '../model/history.ts';
 import {
 	finalStatuses,
-	hostOfRecord,
 	type Incident,
 	isEvacuationOver,
 	type NotificationStatus,

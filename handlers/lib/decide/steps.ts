@@ -6,7 +6,8 @@
 import type { EarlyReturn } from '../model/annotations.ts';
 import type { Block } from '../model/block.ts';
 import type { FenceAction } from '../model/fencing-job.ts';
-import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
+import type { HeldOutage } from '../model/history.ts';
+import type { ClosedIncident, Incident } from '../model/incident.ts';
 import type { NotificationRow } from '../model/openstack.ts';
 import { vmsRunningBefore } from '../model/stored-vm-lists.ts';
 import type { HostState } from '../model/view.ts';

@@ -6,7 +6,8 @@
 import { maxTransactionOperations } from '../base/limits.ts';
 import type { Kv, KvOperation, TransactionResult } from '../io/consul/kv.ts';
 import type { AnnotationId, EarlyReturn } from '../model/annotations.ts';
-import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
+import type { HeldOutage } from '../model/history.ts';
+import type { ClosedIncident, Incident } from '../model/incident.ts';
 import { escapeForKey } from '../model/names.ts';
 import { generatedTimeAt } from '../model/openstack.ts';
 import type { Stored, World } from '../model/world.ts';

@@ -1,7 +1,7 @@
 /** The messages for the systemd journal: what a controller decided, and what it did. */
 
+import type { HeldOutage } from '../model/history.ts';
 import { codeOfGate, type ShownHold } from '../model/hold.ts';
-import type { HeldOutage } from '../model/incident.ts';
 import { causesText } from './hold-causes.ts';
 import { networksText, vmNameText } from './text.ts';
 

@@ -6,7 +6,8 @@
  */
 
 import type { EpochMs } from '../base/time.ts';
-import { hostOfRecord, type Incident } from './incident.ts';
+import { hostOfRecord } from './history.ts';
+import type { Incident } from './incident.ts';
 import type { Settings } from './settings.ts';
 import { vmListOf } from './stored-vm-lists.ts';
 import { timersMs } from './timers.ts';

@@ -7,8 +7,8 @@
  */
 
 import type { EpochMs, UptimeSeconds } from '../base/time.ts';
+import type { WithheldRecovery } from './history.ts';
 import type { Hold } from './hold.ts';
-import type { WithheldRecovery } from './incident.ts';
 import type { PowerSource } from './power.ts';
 
 export interface View {

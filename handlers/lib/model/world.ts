@@ -9,8 +9,9 @@
 import type { EpochMs, UptimeSeconds } from '../base/time.ts';
 import type { Annotations, Heartbeats } from './annotations.ts';
 import type { NetworkReadings, ReachChecks, Vector } from './health.ts';
+import type { HeldOutage, HistoryIndex } from './history.ts';
 import type { Cause } from './hold.ts';
-import type { ClosedIncident, HeldOutage, HistoryIndex, Incident } from './incident.ts';
+import type { ClosedIncident, Incident } from './incident.ts';
 import type {
 	BmcFaults,
 	Entry,

@@ -18,12 +18,8 @@ import type {
 	NodeReading,
 	SuccessfulReading,
 } from '#core/model/health.ts';
-import {
-	type ClosedIncident,
-	type HeldOutage,
-	type Incident,
-	indexHistory,
-} from '#core/model/incident.ts';
+import { type HeldOutage, indexHistory } from '#core/model/history.ts';
+import type { ClosedIncident, Incident } from '#core/model/incident.ts';
 import type {
 	BmcFaults,
 	Entry,

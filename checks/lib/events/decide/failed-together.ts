@@ -1,6 +1,7 @@
 /** Finds the hosts that have failed at about one time, so that they can share an event. */
 
-import { failureTimeMs, hostOfRecord } from '#core/model/incident.ts';
+import { hostOfRecord } from '#core/model/history.ts';
+import { failureTimeMs } from '#core/model/incident.ts';
 import { vmLists } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import type { Stored } from '#core/model/world.ts';

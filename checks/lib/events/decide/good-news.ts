@@ -4,10 +4,10 @@ import { withLaterPowerOffs } from '#core/decide/fencing/early-return.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { lastClosedIncident } from '#core/decide/incident/return-to-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
+import { hostOfRecord } from '#core/model/history.ts';
 import {
 	type ClosedIncident,
 	failureTimeMs,
-	hostOfRecord,
 	type Incident,
 	stillSendsHeartbeats,
 } from '#core/model/incident.ts';

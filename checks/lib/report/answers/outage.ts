@@ -1,7 +1,8 @@
 /** When did a host fail, and is it back? */
 
 import { failedAtMs, liveViews, withheldRecoveryOf } from '#core/decide/host/state.ts';
-import { failureTimeMs, type HeldOutage, type Incident } from '#core/model/incident.ts';
+import type { HeldOutage } from '#core/model/history.ts';
+import { failureTimeMs, type Incident } from '#core/model/incident.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import type { HostFacts, Stored } from '#core/model/world.ts';
 

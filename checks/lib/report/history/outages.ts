@@ -8,13 +8,8 @@ import { withLaterPowerOffs } from '#core/decide/fencing/early-return.ts';
 import { failedAtMs, liveViews } from '#core/decide/host/state.ts';
 import { describeHold } from '#core/messages/hold-causes.ts';
 import { networksText, timeText } from '#core/messages/text.ts';
-import {
-	type ClosedIncident,
-	failureTimeMs,
-	type HeldOutage,
-	hostOfRecord,
-	type WithheldRecovery,
-} from '#core/model/incident.ts';
+import { type HeldOutage, hostOfRecord, type WithheldRecovery } from '#core/model/history.ts';
+import { type ClosedIncident, failureTimeMs } from '#core/model/incident.ts';
 import type { Stored, World } from '#core/model/world.ts';
 import { countIfAllMoved } from '#core/vms/decide/empty-hosts.ts';
 import { hasMasakariWaitedNeedlessly } from '#core/vms/decide/problems.ts';

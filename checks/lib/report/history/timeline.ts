@@ -1,11 +1,11 @@
 /** Makes the timeline of one outage from its records in KV. */
 
 import { countText, healthText, timeText, vmRecoveryText } from '#core/messages/text.ts';
+import type { HeldOutage } from '#core/model/history.ts';
 import { codeOfGate } from '#core/model/hold.ts';
 import {
 	type ClosedIncident,
 	type CommandRecord,
-	type HeldOutage,
 	type Incident,
 	proofSourceOf,
 } from '#core/model/incident.ts';

@@ -14,7 +14,7 @@ import type { NovaFailure } from '../../io/openstack/nova-client.ts';
 import { putAnnotation, readStored, updateClosedIncident } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
 import { reasons } from '../../messages/reasons.ts';
-import { hostOfRecord } from '../../model/incident.ts';
+import { hostOfRecord } from '../../model/history.ts';
 import type { SegmentHost } from '../../model/openstack.ts';
 import { baselineOf } from '../../model/stored-vm-lists.ts';
 import type { Stored } from '../../model/world.ts';

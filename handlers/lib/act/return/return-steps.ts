@@ -16,7 +16,7 @@ import { reasons } from '../../messages/reasons.ts';
 import { fixes } from '../../messages/text.ts';
 import type { Baseline, Heartbeats } from '../../model/annotations.ts';
 import { isDrainReason } from '../../model/drain.ts';
-import { hostOfRecord } from '../../model/incident.ts';
+import { hostOfRecord } from '../../model/history.ts';
 import type { ComputeService, Evacuation, SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';

@@ -14,8 +14,8 @@
 import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { Block } from '../../model/block.ts';
+import { closedIncidentsOf } from '../../model/history.ts';
 import {
-	closedIncidentsOf,
 	finalStatuses,
 	type Incident,
 	nonPowerProofOf,

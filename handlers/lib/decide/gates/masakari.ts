@@ -4,8 +4,9 @@
  */
 
 import { isUpNowhere } from '../../model/health.ts';
+import { closedIncidentsOf } from '../../model/history.ts';
 import type { Cause } from '../../model/hold.ts';
-import { closedIncidentsOf, finalStatuses } from '../../model/incident.ts';
+import { finalStatuses } from '../../model/incident.ts';
 import { isValidNotificationName } from '../../model/names.ts';
 import { isOwnNotification, type NotificationRow } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';

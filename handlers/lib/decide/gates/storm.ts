@@ -16,10 +16,10 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
+import { hostOfRecord } from '../../model/history.ts';
 import type { Cause } from '../../model/hold.ts';
 import {
 	failureTimeMs,
-	hostOfRecord,
 	type Incident,
 	isFencedInStorm,
 	lastReadingAt,

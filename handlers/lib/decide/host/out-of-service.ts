@@ -4,13 +4,8 @@
  * alarm, and they make the storm gate hold another host only if both fail at the same moment.
  */
 
-import {
-	closedIncidentsOf,
-	hasLeftOnlyUnprotectedVms,
-	hasMovedAllVms,
-	hostOfRecord,
-	type Incident,
-} from '../../model/incident.ts';
+import { closedIncidentsOf, hostOfRecord } from '../../model/history.ts';
+import { hasLeftOnlyUnprotectedVms, hasMovedAllVms, type Incident } from '../../model/incident.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { downVmsOf } from '../../model/vm-list.ts';
 import type { Stored, World } from '../../model/world.ts';

@@ -8,8 +8,8 @@
  */
 
 import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
+import type { WithheldRecovery } from '../../model/history.ts';
 import { codeOfGate, type GateName } from '../../model/hold.ts';
-import type { WithheldRecovery } from '../../model/incident.ts';
 import { timers } from '../../model/timers.ts';
 import type { Failed, HostState, OutageStarts, Status, View } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';

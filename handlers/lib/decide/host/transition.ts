@@ -13,7 +13,8 @@
 
 import type { UptimeSeconds } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
+import { closedIncidentsOf } from '../../model/history.ts';
+import { isPowerOffCommitted } from '../../model/incident.ts';
 import { currentOutagesOf, type LedgerEntry, recentOutagesOf } from '../../model/ledger.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';

@@ -4,7 +4,8 @@
  * the command `return`, or by the check `masakari`.
  */
 
-import { type ClosedIncident, closedIncidentsOf, type Incident } from '../../model/incident.ts';
+import { closedIncidentsOf } from '../../model/history.ts';
+import type { ClosedIncident, Incident } from '../../model/incident.ts';
 import type { Stored } from '../../model/world.ts';
 
 /**

@@ -6,11 +6,11 @@
 import type { EpochMs } from '../../base/time.ts';
 import { isCurrent, recentRecoveries } from '../../decide/follow-up.ts';
 import { lastClosedIncident } from '../../decide/incident/return-to-service.ts';
+import { hostOfRecord } from '../../model/history.ts';
 import {
 	areProtectedVmsRunning,
 	failureTimeMs,
 	hasMovedAllVms,
-	hostOfRecord,
 	type Incident,
 	isByOperator,
 	isEvacuationOver,

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { notifyHostStarted } from '#core/act/notify/close.ts';
 import { closedIncident, historyLimits } from '#core/decide/closing.ts';
 import { describeHold } from '#core/messages/hold-causes.ts';
-import type { HeldOutage } from '#core/model/incident.ts';
+import type { HeldOutage } from '#core/model/history.ts';
 import { generatedTimeAt } from '#core/model/openstack.ts';
 import {
 	createSandbox,

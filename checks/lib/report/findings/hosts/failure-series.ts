@@ -5,12 +5,8 @@
  */
 
 import { unreturnedIncident } from '#core/decide/incident/return-to-service.ts';
-import {
-	failureTimeMs,
-	hostOfRecord,
-	type Incident,
-	isFencedInStorm,
-} from '#core/model/incident.ts';
+import { hostOfRecord } from '#core/model/history.ts';
+import { failureTimeMs, type Incident, isFencedInStorm } from '#core/model/incident.ts';
 import { baselineOf, vmLists, vmsRunningBefore } from '#core/model/stored-vm-lists.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { pausesInForce, type World } from '#core/model/world.ts';
