@@ -1,6 +1,7 @@
 /** Simulates Nova's API, as one process of a controller reaches it. */
 
-import { type Nova, type NovaResult, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
+import { type Nova, stoppedVmsPerPage } from '#core/io/openstack/nova-client.ts';
+import type { NovaResult } from '#core/io/openstack/nova-result.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import {
 	type ComputeService,

@@ -10,7 +10,7 @@ import {
 	lastClosedIncident,
 } from '../../decide/incident/return-to-service.ts';
 import type { UpdateResult } from '../../io/openstack/masakari-client.ts';
-import type { NovaFailure } from '../../io/openstack/nova-client.ts';
+import type { NovaFailure } from '../../io/openstack/nova-result.ts';
 import { putAnnotation, readStored, updateClosedIncident } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
 import { reasons } from '../../messages/reasons.ts';

@@ -5,7 +5,7 @@ import {
 	isBeingEvacuated,
 	openEvacuationsOf,
 } from '../../decide/incident/evacuations.ts';
-import type { NovaFailure } from '../../io/openstack/nova-client.ts';
+import type { NovaFailure } from '../../io/openstack/nova-result.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { Evacuation, Vm } from '../../model/openstack.ts';
 import { vmConditionOf } from '../../model/vm-condition.ts';

@@ -5,7 +5,7 @@
  */
 
 import { hasReachedDestination } from '../../decide/incident/evacuations.ts';
-import type { NovaResult } from '../../io/openstack/nova-client.ts';
+import type { NovaResult } from '../../io/openstack/nova-result.ts';
 import type { Evacuation } from '../../model/openstack.ts';
 
 export interface Binding {

@@ -12,7 +12,7 @@ import { isComputeAlive, sendsHeartbeats, servicesOf } from '../../decide/host/h
 import { isLastKnownFailed, liveViews } from '../../decide/host/state.ts';
 import { countOldCopies, hasMoveWithoutCleanUp } from '../../decide/incident/evacuations.ts';
 import { unreturnedIncident } from '../../decide/incident/return-to-service.ts';
-import type { NovaResult } from '../../io/openstack/nova-client.ts';
+import type { NovaResult } from '../../io/openstack/nova-result.ts';
 import { deleteAnnotation, putAnnotation, readStored } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
 import {

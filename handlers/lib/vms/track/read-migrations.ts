@@ -1,7 +1,8 @@
 /** Reads from Nova the VMs that may be moving to or from a failed host, with their records. */
 
 import type { Context } from '../../context.ts';
-import type { Nova, NovaResult } from '../../io/openstack/nova-client.ts';
+import type { Nova } from '../../io/openstack/nova-client.ts';
+import type { NovaResult } from '../../io/openstack/nova-result.ts';
 import { isHarmful } from '../../model/migration.ts';
 import type { Migration, Vm } from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';

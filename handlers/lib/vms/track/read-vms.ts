@@ -5,7 +5,8 @@
 
 import type { Context } from '../../context.ts';
 import { currentEvacuations, withHarmlessMarked } from '../../decide/incident/evacuations.ts';
-import type { Nova, NovaFailure, NovaResult } from '../../io/openstack/nova-client.ts';
+import type { Nova } from '../../io/openstack/nova-client.ts';
+import type { NovaFailure, NovaResult } from '../../io/openstack/nova-result.ts';
 import { reasons } from '../../messages/reasons.ts';
 import type { ActionEvent, ComputeService, Evacuation, Vm } from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';

@@ -3,7 +3,8 @@
 import type { Context } from '../../context.ts';
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { hostsOfConsul } from '../../decide/network/masakari-names.ts';
-import type { Nova, NovaFailure } from '../../io/openstack/nova-client.ts';
+import type { Nova } from '../../io/openstack/nova-client.ts';
+import type { NovaFailure } from '../../io/openstack/nova-result.ts';
 import { putAnnotation, readStored } from '../../kv/store.ts';
 import { rekeyByHost } from '../../model/host-match.ts';
 import { hostIdOf } from '../../model/names.ts';

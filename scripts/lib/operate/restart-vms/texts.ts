@@ -5,7 +5,7 @@ import { evacuateCommand, hangingRebuildTexts, resetCommand } from '#checks/mess
 import { retryQueueOf } from '#checks/report/findings/recovery/retry-queue.ts';
 import { waitOfRebuild } from '#checks/report/findings/vms/auto-evacuation.ts';
 import { destinationsOf, openEvacuationsOf } from '#core/decide/incident/evacuations.ts';
-import type { NovaFailure } from '#core/io/openstack/nova-client.ts';
+import type { NovaFailure } from '#core/io/openstack/nova-result.ts';
 import { capitalize, countText, fixes, vmFaultText } from '#core/messages/text.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { mayHaveLocalDisk } from '#core/model/vm-condition.ts';
