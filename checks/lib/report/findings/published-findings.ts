@@ -37,7 +37,7 @@ export const publishedCodes = alertCodes.filter((code) =>
 	['check', 'openstack'].includes(sourceOf(code)),
 );
 
-/** The check reads the hosts of `queues-unseen` again, because only a living host shows that its queue is hidden. */
+/** The check reads the hosts of `queues-unseen` again, because only a running host shows that its queue is hidden. */
 const hostsOf = (found: Finding): string[] =>
 	found.code === 'queues-unseen' ? found.why.names.map(hostIdOf) : [found.host ?? []].flat();
 
