@@ -51,21 +51,27 @@ export function lostAtOf(
 	return hasBegun ? nextMoveBy : Math.max(nextMoveBy, status_at + maxTimeToBeginMs(settings));
 }
 
-/** Whether this is a notification of ours that a restart of the engine has left `running`. */
-export function isLostNotification(
-	uuid: string,
-	{ stored, settings, now }: Pick<World, 'stored' | 'settings' | 'now'>,
-): boolean {
+/** Returns the ids of our notifications that a restart of the engine has left `running`. */
+export function lostNotifications({
+	stored,
+	settings,
+	now,
+}: Pick<World, 'stored' | 'settings' | 'now'>): ReadonlySet<string> {
 	const records = [
 		...Object.entries(stored.incidents).map(([host, { value }]) => [host, value] as const),
 		...Object.entries(stored.history).map(
 			([key, { value }]) => [hostOfRecord(key, value), value] as const,
 		),
 	];
-	return records.some(
-		([host, record]) =>
-			record.uuid === uuid &&
-			!record.ended_as &&
-			now >= lostAtOf(record, vmListOf(host, stored), settings),
+	return new Set(
+		records
+			.filter(([, { masakari_status, ended_as }]) => masakari_status === 'running' && !ended_as)
+			.filter(([host, record]) => now >= lostAtOf(record, vmListOf(host, stored), settings))
+			.flatMap(([, { uuid }]) => uuid ?? []),
 	);
 }
+
+export const isLostNotification = (
+	uuid: string,
+	world: Pick<World, 'stored' | 'settings' | 'now'>,
+): boolean => lostNotifications(world).has(uuid);

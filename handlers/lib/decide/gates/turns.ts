@@ -10,7 +10,7 @@
 
 import type { Cause } from '../../model/hold.ts';
 import { finalStatuses, type Incident } from '../../model/incident.ts';
-import { isLostNotification } from '../../model/lost-recovery.ts';
+import { lostNotifications } from '../../model/lost-recovery.ts';
 import { reportsInTurn } from '../../model/settings.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
 import { needsForceDown } from '../fencing/compute-service.ts';
@@ -38,7 +38,8 @@ export function hostsWithUnfinishedNotification(
 	ofReturnedHosts: readonly Incident[],
 ): string[] {
 	const { stored, masakari } = world;
-	const isLost = (uuid?: string) => uuid !== undefined && isLostNotification(uuid, world);
+	const lost = lostNotifications(world);
+	const isLost = (uuid?: string) => uuid !== undefined && lost.has(uuid);
 	const records = [
 		...Object.values(stored.incidents).map(({ value }) => value),
 		...ofReturnedHosts,
