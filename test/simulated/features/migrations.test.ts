@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { requestLiveMigration } from '#cli/simulator/live-migration.ts';
 import type { SimulatedStep } from '#cli/simulator/virtual-vm.ts';
 import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import {
@@ -160,6 +161,23 @@ for (const moment of ['down', 'back'])
 		assert.deepEqual([await readGuests(lab), await lab.readStatuses()], [['s1'], []]);
 		assert.match((await lab.hostmonitor('status')).text, /CRITICAL.*migration/);
 	});
+
+test('a migration that has merely failed is no outage, also after Consul has had one', async () => {
+	const lab = await open('host');
+	const { nova, networks } = lab.cloud;
+	const db = dbOf(lab);
+	db.copies.set('n1', { isBroken: true });
+	requestLiveMigration(nova, db, 's1');
+	await wait(lab, 60);
+	assert.equal(nova.migrations.at(-1)?.status, 'error');
+	requestOnVm(nova, db, 'stop', 'owner');
+	await wait(lab, 900);
+	networks.stalledNetworks.add('management');
+	await wait(lab, 300);
+	networks.stalledNetworks.clear();
+	await wait(lab, 600);
+	assert.doesNotMatch((await lab.hostmonitor('status')).text, /migration/);
+});
 
 test('a reset alone ends neither a hold, nor the alert about a stuck VM', async () => {
 	for (const [place, to, code] of [

@@ -36,12 +36,19 @@ export function lastHubGap(world: World): UnobservedPeriod | undefined {
 	return { began, ended: wallTimeMs(gap.ended ?? world.uptime, world), stoppedAfter };
 }
 
+const lossOfKvAt = ({ stored }: World) =>
+	stored.annotations.heartbeats[heartbeatsKey]?.value.kv_lost_at;
+
+/** Whether a loss of KV has begun this search, or has prolonged it. It then also looks for what KV had recorded. */
+export const followsLossOfKv = (sweep: { readonly at: EpochMs }, world: World): boolean =>
+	(lossOfKvAt(world) ?? -Infinity) >= sweep.at;
+
 /**
  * Returns a recent loss of KV. It counts as such a period, because the lists of VMs are lost with
  * KV, and so is all record of a host that was shut down.
  */
-export function recentLossOfKv({ stored, now }: World): UnobservedPeriod | undefined {
-	const at = stored.annotations.heartbeats[heartbeatsKey]?.value.kv_lost_at;
-	const isRecent = at !== undefined && Math.abs(now - at) < timersMs.stormCooldown;
+export function recentLossOfKv(world: World): UnobservedPeriod | undefined {
+	const at = lossOfKvAt(world);
+	const isRecent = at !== undefined && Math.abs(world.now - at) < timersMs.stormCooldown;
 	return isRecent ? { began: at, ended: at, stoppedAfter: at } : undefined;
 }

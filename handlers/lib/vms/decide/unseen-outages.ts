@@ -28,7 +28,7 @@ import type { World } from '../../model/world.ts';
 import { isReadFrequently, leftOverFrom } from './lifecycle.ts';
 import { namedVmOf } from './reading.ts';
 import { runningSweep } from './sweep.ts';
-import { lastHubGap, recentLossOfKv } from './unobserved.ts';
+import { followsLossOfKv, lastHubGap, recentLossOfKv } from './unobserved.ts';
 
 /**
  * Returns this controller's last observation gap, if at least half the controllers have had one. A
@@ -155,7 +155,8 @@ export function hasStartedUnseen(
 	world: World,
 ): boolean {
 	// With KV, the alert about an earlier start is lost too.
-	const since = sweep.stopped_after - (recentLossOfKv(world) ? timersMs.followAfterReturn : 0);
+	const since =
+		sweep.stopped_after - (followsLossOfKv(sweep, world) ? timersMs.followAfterReturn : 0);
 	if (startedAt < since) return false;
 	const list = vmListOf(host, world.stored);
 	// A list that was made after the loss knows of no evacuation, and is not read if no VM on it must run.

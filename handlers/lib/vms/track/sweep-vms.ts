@@ -16,6 +16,7 @@ import type { VmSweep } from '../../model/vm-list.ts';
 import { isSameJson, type World } from '../../model/world.ts';
 import { failureReasonOf, readAllVms } from '../../observe/nova.ts';
 import { storedSweep, sweepKey } from '../decide/sweep.ts';
+import { followsLossOfKv } from '../decide/unobserved.ts';
 import {
 	currentSweep,
 	hasStartedUnseen,
@@ -120,8 +121,11 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 	const services = await nova.readServices();
 	if (!services.ok) return progressAfter(services);
 	if (!services.value.some(({ isUp }) => isUp)) return { kind: 'unanswered' } as const;
-	const failed = await nova.readMigrations({ status: 'error' });
-	const interrupted = interruptedHostsIn(failed.ok ? failed.value : [], sweep, world);
+	// While KV has its marks, a record in `error` is that of a migration which has merely failed.
+	const failed = followsLossOfKv(sweep, world)
+		? await nova.readMigrations({ status: 'error' })
+		: null;
+	const interrupted = interruptedHostsIn(failed?.ok ? failed.value : [], sweep, world);
 	let marker = sweep.marker;
 	let hasFoundHost = await listBootedHosts(interrupted, sweep, world, context);
 	do {
@@ -131,9 +135,9 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 		if (await listBootedHosts(suspects, sweep, world, context)) hasFoundHost = true;
 		marker = page.value.next;
 	} while (marker && clock.uptime() <= context.requestStartDeadline);
-	if (!failed.ok && !marker) return progressAfter(failed);
 	// This comes last, because a host that has a list is not searched for earlier stops.
 	const unfinished = marker ? null : await listStartedHosts(sweep, world, context);
+	if (!unfinished && !marker && failed?.ok === false) return progressAfter(failed);
 	return unfinished ?? ({ kind: 'read', marker, hasFoundHost } as const);
 }
 
