@@ -7,7 +7,6 @@ import type { Block } from '../model/block.ts';
 import type { Incident } from '../model/incident.ts';
 import { timersMs } from '../model/timers.ts';
 import type { SharedWorld } from '../model/world.ts';
-import { servedVolumesHold } from './fencing/cinder-pools.ts';
 import { isPowerOffPending, runsWithoutReboot } from './fencing/pending-power-off.ts';
 import { evaluateHost } from './host/evaluate.ts';
 import { unreturnedIncident } from './incident/return-to-service.ts';
@@ -18,9 +17,7 @@ import type { StepOf } from './steps.ts';
 export function incidentAwaitingPowerOff(host: string, world: SharedWorld): Incident | null {
 	const incident = unreturnedIncident(host, world.stored);
 	if (!incident || !isPowerOffPending(host, incident, world)) return null;
-	// The block may be older than our knowledge that the host serves volumes to the VMs of other hosts.
-	const isForbidden =
-		causeAgainstRefence(evaluateHost(host, world), world) ?? servedVolumesHold({ host }, world);
+	const isForbidden = causeAgainstRefence(evaluateHost(host, world), world) !== null;
 	return isForbidden || !mayThisControllerRefence(host, world) ? null : incident;
 }
 

@@ -19,6 +19,7 @@ import type { World } from '../../model/world.ts';
 import { mayPowerOff } from '../host/power-off-order.ts';
 import { isSeenAlive, returnedAt } from '../host/state.ts';
 import { hostIpIn } from './block-address.ts';
+import { servedVolumesHold } from './cinder-pools.ts';
 import { earlyReturnOf } from './early-return.ts';
 
 /** Whether its nova-compute runs, and has not removed the old copies, as it does when it starts. */
@@ -34,6 +35,8 @@ export function isPowerOffPending(host: string, incident: Incident, world: World
 	const block = stored.annotations.blocked[host]?.value;
 	if (block?.confirmed_at === undefined || !mayPowerOff(host, world)) return false;
 	if (block.is_cleaned_up || block.power_off?.is_over) return false;
+	// The block may be older than our knowledge that the host serves volumes to the VMs of other hosts.
+	if (servedVolumesHold({ host }, world)) return false;
 	const { state, opened_at, acknowledged, forgotten, fencing, notified_at = 0 } = incident;
 	if (state !== 'notified' || opened_at !== block.opened_at) return false;
 	if (forgotten || (acknowledged && isByOperator(acknowledged))) return false;
