@@ -5,7 +5,7 @@
  */
 
 import { maxNameLength, maxTextLength } from './limits.ts';
-import type { EpochMs, Seconds, UptimeSeconds } from './time.ts';
+import type { EpochMs, UptimeSeconds } from './time.ts';
 
 declare const valueType: unique symbol;
 const isOptional = Symbol('optional');
@@ -38,7 +38,6 @@ export const count = { ...integer, minimum: 0 };
 export const time = { ...number, minimum: 0, maximum: 8.64e15 };
 export const epochMs: Shape<EpochMs> = time;
 export const uptimeSeconds: Shape<UptimeSeconds> = time;
-export const seconds: Shape<Seconds> = time;
 export const durationMs: Shape<number> = time;
 
 /** Non-empty text in an operator's file. Error messages show `description` as what is expected. */

@@ -70,7 +70,7 @@ export function commitTransaction(
 }
 
 /** Builds the transaction that closes an incident. If two runs try, only the first succeeds. */
-export function closingTransaction(
+function closingTransaction(
 	key: string,
 	index: number,
 	historyKey: string,

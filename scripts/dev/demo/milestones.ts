@@ -68,7 +68,7 @@ export async function awaitDetection(
 }
 
 /** Whether this controller's own view has the host failed. */
-export function hasFailedIn({ views }: Stored, controller: string, host: string): boolean {
+function hasFailedIn({ views }: Stored, controller: string, host: string): boolean {
 	const state = views[controller]?.value.hosts.get(host);
 	return state !== undefined && isLastKnownFailed(state);
 }

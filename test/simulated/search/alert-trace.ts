@@ -30,7 +30,7 @@ export function storeTrace(trace: AlertTrace): void {
 	writeFileSync(traceFile, `${lines.join('\n')}\n`);
 }
 
-export function readTrace(): AlertTrace {
+function readTrace(): AlertTrace {
 	const entries = readFileSync(traceFile, 'utf8').split(/^(?=\S)/m);
 	return new Map(
 		entries.map((entry) => {

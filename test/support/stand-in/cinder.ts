@@ -5,9 +5,8 @@ import type { User } from './keystone.ts';
 
 export const cinderPath = '/volume/v3';
 
-/** The capabilities that matter, as the drivers for RBD, LVM and NFS report them. */
+/** The capabilities that matter, as the drivers for RBD and LVM report them. */
 export const cephPool = { name: 'c1@rbd-1#rbd-1', capabilities: { storage_protocol: 'ceph' } };
-export const nfsPool = { name: 'c1@nfs-1#nfs-1', capabilities: { storage_protocol: 'NFS' } };
 export const lvmPoolOn = (host: string) => ({
 	name: `${host}@lvm-1#lvm-1`,
 	capabilities: {

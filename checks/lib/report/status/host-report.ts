@@ -23,7 +23,7 @@ import { type Stage, stageOf } from '#core/vms/decide/stage.ts';
 import { type DownVmCount, type Finding, levels } from '../../model/finding.ts';
 import { countDownVms, downVmsByHost } from '../answers/down-vms.ts';
 import { currentOutageOf, isBack } from '../answers/outage.ts';
-import { type BmcReading, lastBmcReadingOf, type Power, powerOf } from '../answers/power.ts';
+import { type Power, powerOf } from '../answers/power.ts';
 import { worstFirst } from '../findings/findings.ts';
 import { isFencingAnnounced } from '../findings/hosts/hold-ends.ts';
 import { isLinkFinding } from '../findings/hosts/link-findings.ts';
@@ -84,7 +84,6 @@ export interface HostReport {
 	/** It has had an outage, and is up again, but its incident is still open or its VMs are down. */
 	readonly isBack: boolean;
 	readonly power: Power;
-	readonly lastBmcReading: BmcReading | null;
 	/** How many VMs ran when it failed, or run although it has lost a link. Null if Nova has not said. */
 	readonly vmCount: number | null;
 	readonly downVms: DownVmCount;
@@ -217,7 +216,6 @@ function reportOn(host: string, findings: readonly Finding[], plan: Plan): HostR
 		},
 		isBack: isBack(facts) && (facts.incident !== undefined || vms.length > 0),
 		power: powerOf(facts, plan),
-		lastBmcReading: lastBmcReadingOf(facts, plan),
 		vmCount:
 			vmCountOf(host, world) ?? runningVmCountOf(host, plan) ?? behindBadLink[0]?.vms ?? null,
 		downVms: countDownVms(vms),

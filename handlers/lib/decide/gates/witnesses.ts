@@ -91,7 +91,7 @@ function firstOthers(host: string, limit: number, hosts: Iterable<string>): stri
  * Returns up to `limit` witnesses: neighbours whose outages suggest that a switch has failed, and
  * that `host` still runs behind it.
  */
-export function witnessesOf(host: string, limit: number, context: PlanContext): string[] {
+function witnessesOf(host: string, limit: number, context: PlanContext): string[] {
 	const candidate = candidateOf(host, context);
 	const [witnesses, earlier]: [string[], string[]] = [[], []];
 	for (const [name, entry] of entriesNear(candidate, context)) {

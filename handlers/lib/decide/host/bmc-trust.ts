@@ -38,7 +38,7 @@ function isLongSilent(host: string, { bmcs, views }: Stored, self: string): bool
 	return faults.length > 0 && faults.every((one) => one?.kind === 'unusable' && one.isLongSilent);
 }
 
-export const bmcDistrustOf = (host: string, stored: Stored, self: string): BmcDistrust | null =>
+const bmcDistrustOf = (host: string, stored: Stored, self: string): BmcDistrust | null =>
 	wrongBmcOf(host, stored) ?? (isLongSilent(host, stored, self) ? { kind: 'long-silent' } : null);
 
 /** Returns, by host, all BMCs whose "off" confirms nothing. */

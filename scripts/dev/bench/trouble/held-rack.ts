@@ -15,7 +15,7 @@ export const rack = hosts.slice(0, 40);
 export const crashingHost = hosts.at(-1) ?? '';
 
 /** The wait for the notification ends after this time. */
-export const maxWaitSeconds = 240;
+const maxWaitSeconds = 240;
 
 /** The Nova and Masakari that a story runs on. */
 export interface Apis {

@@ -31,10 +31,7 @@ export const shortageFindings = ({ outlook: forecast }: CapacityReport): Finding
 		.map(({ host: name, ...counts }) => finding('no-room', levels.warning, { name, ...counts }));
 
 /** A missing forecast is a finding only if a storm's hold has a time limit, because nothing else waits for one. */
-export const missingForecastFindings = (
-	{ doubt }: CapacityReport,
-	settings: Settings,
-): Finding[] =>
+const missingForecastFindings = ({ doubt }: CapacityReport, settings: Settings): Finding[] =>
 	doubt && longestStormHoldMs(settings) > 0 ? [finding('no-room', levels.warning, { doubt })] : [];
 
 export const capacityFindings = (report: CapacityReport, settings: Settings): Finding[] => [

@@ -7,10 +7,10 @@ import { view } from './view.ts';
 /** `2026-11-22 21:30:05 UTC`, from ISO 8601. The logs and the commands use UTC, too. */
 export const timeText = (time: string): string => time.replace('T', ' ').replace('Z', ' UTC');
 
-export const isExpanded = (id: string): boolean => view.expanded.includes(id);
+const isExpanded = (id: string): boolean => view.expanded.includes(id);
 
 /** A button that shows more, or hides it again. `main.ts` handles its click. */
-export const expander = (id: string, text: string, textToHide = 'Show fewer'): HTMLElement =>
+const expander = (id: string, text: string, textToHide = 'Show fewer'): HTMLElement =>
 	element(
 		'button',
 		{ id, type: 'button', className: 'expander', ariaExpanded: String(isExpanded(id)) },
