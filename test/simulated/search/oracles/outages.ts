@@ -148,6 +148,10 @@ function watchRecovery(world: World, verdicts: Verdicts, { vm, host, since }: Ou
 		'local-disks': () =>
 			nova.vmsOn(host).some(({ hasLocalDisk }) => hasLocalDisk) ||
 			(world.has('local-disks') && history('nova-slow').isTrue),
+		'vm-was-being-moved': () =>
+			nova
+				.vmsOn(host)
+				.some(({ task }) => /^(migrating|resize_(migrat|revert)ing)$/.test(task ?? '')),
 		'no-login-in-rabbitmq': () =>
 			hasOpenQuestions(world) &&
 			(nova.vmsOn(host).some(({ state, task }) => state !== 'active' || task !== null) ||

@@ -77,8 +77,9 @@ function excusesFor(world: World, name: string, host: string, { code, text }: St
 			name === 'running-vms-called-down' &&
 			code === 'vms-down' &&
 			history('heard', host).age < confirmationSeconds &&
-			history('vms-down', host, '1').was(confirmationSeconds) &&
-			world.now - history('vms-down', host, '1').beganAt > deadlineSeconds,
+			(history('link-down', host, 'management').was(confirmationSeconds) ||
+				(history('vms-down', host, '1').was(confirmationSeconds) &&
+					world.now - history('vms-down', host, '1').beganAt > deadlineSeconds)),
 		'start-at-boot-is-not-logged': () =>
 			name === 'running-vms-called-down' &&
 			(text.includes('may have I/O errors') || code === 'recovery-failed') &&
