@@ -78,6 +78,8 @@ export class Fixes {
 				verdicts.judge(
 					'silent-outage/new-step-untold',
 					`${code} has advised "${fix}" for ${now - since} s. The last page: ${last.text}`,
+					// No page about a host can be queued without KV.
+					{ 'no-quorum': () => world.history('hub').age < maxUntoldSeconds },
 				);
 		}
 	}
