@@ -97,7 +97,10 @@ function rebuild(nova: VirtualNova, attempt: Attempt): void {
 	const [{ to, wasStopped }, { vm }] = [attempt, attempt.record];
 	if (vm.state === 'deleted') return;
 	// A record stays open if its destination dies, also after that host has started again.
-	if (to !== null && nova.cloud.machine(to).state !== 'running') return;
+	if (to !== null && nova.cloud.machine(to).state !== 'running') {
+		attempt.record.isAbandoned = attempt.record.status === 'pre-migrating';
+		return;
+	}
 	if (nova.heldRebuilds.has(`${vm.id} ${to}`)) {
 		time.after(1, () => rebuild(nova, attempt));
 		return;
@@ -160,7 +163,11 @@ export function evacuate(
 	if (nova.hostsWithHangingEvacuations.has(from) || nova.isBrokerAway) return 200;
 	// The conductor takes any record that is `accepted`, which leaves this one open.
 	const isFree = (one: Evacuation) =>
-		one.vm === vm && one.from === from && one.isAbandoned && one.id > 0;
+		one.vm === vm &&
+		one.from === from &&
+		one.status === 'accepted' &&
+		one.isAbandoned &&
+		one.id > 0;
 	const record = nova.evacuations.find(isFree) ?? own;
 	const to = pickDestination(nova, from, named);
 	const deliver = () => begin(nova, { record, request, to, wasStopped: state === 'stopped' });

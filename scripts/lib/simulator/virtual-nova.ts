@@ -319,24 +319,24 @@ export class VirtualNova {
 			machine.later(10, () => this.startCompute(host));
 			return;
 		}
+		const service = this.serviceOf(host);
+		// Without a compute node it completes no record.
+		const removed = service.lacksNode ? [] : this.#removeOldCopies(host);
 		const stoppedVms = () =>
 			this.vmsOn(host).filter(
-				({ state, task, copies }) => state === 'active' && !task && !copies.has(host),
+				(vm) => vm.state === 'active' && !vm.task && !vm.copies.has(host) && !removed.includes(vm),
 			);
 		const syncPowerStates = (): void => {
 			if (!this.sendsHeartbeats(host)) {
 				machine.later(60, syncPowerStates);
 				return;
 			}
-			for (const vm of this.vmsOn(host)) this.#syncPowerState(vm);
+			for (const vm of this.vmsOn(host)) this.#syncPowerState(vm, removed);
 			journal.emit('change', host);
 		};
-		const service = this.serviceOf(host);
 		[service.isStarted, service.starts] = [true, service.starts + 1];
 		// Nova's `INITIAL_REPORTING_DELAY`.
 		this.#reportEvery(host, 5);
-		// Without a compute node it completes no record.
-		if (!service.lacksNode) this.#removeOldCopies(host);
 		service.lacksNode = false;
 		for (const vm of this.vmsOn(host)) this.#resetMigration(vm);
 		for (const vm of this.resumesVms ? stoppedVms() : []) {
@@ -373,10 +373,10 @@ export class VirtualNova {
 	}
 
 	/** nova-compute stops only an active or paused VM whose guest is off, and skips one with a task. */
-	#syncPowerState(vm: VirtualVm): void {
+	#syncPowerState(vm: VirtualVm, removed: readonly VirtualVm[]): void {
 		if (vm.task || vm.copies.has(vm.host) || vm.power === 'shut-down') return;
-		// A live migration takes the guest's definition with it, and nova-compute ignores a VM that lacks one.
-		if (this.#hasLeftItsHost(vm)) {
+		// A live migration or a clean-up takes the guest's definition away, and nova-compute ignores a VM that lacks one.
+		if (this.#hasLeftItsHost(vm) || removed.includes(vm)) {
 			if (vm.power !== 'no-guest') this.update(vm, { power: 'no-guest' });
 			return;
 		}
@@ -388,8 +388,9 @@ export class VirtualNova {
 	/**
 	 * Completes one open record for each VM, the newest, as `_destroy_evacuated_instances` does. A move
 	 * that is still under way is left out: its destination sets the record to `done` afterwards.
+	 * Returns those VMs. Each loses its guest on this host, even if the VM belongs here by now.
 	 */
-	#removeOldCopies(host: string): void {
+	#removeOldCopies(host: string): VirtualVm[] {
 		const open = this.evacuations.filter(
 			({ from, status, isAbandoned }) => from === host && (status === 'done' || isAbandoned),
 		);
@@ -399,7 +400,8 @@ export class VirtualNova {
 				isAbandoned: false,
 				updatedAt: this.clockSeconds,
 			});
-			if (vm.host !== host) vm.copies.delete(host);
+			vm.copies.delete(host);
 		}
+		return open.map(({ vm }) => vm);
 	}
 }

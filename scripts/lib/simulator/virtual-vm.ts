@@ -79,7 +79,7 @@ export interface Evacuation {
 	updatedAt: number;
 	/** `error`: no destination was found. `failed`: the destination has failed. */
 	status: 'accepted' | 'pre-migrating' | 'done' | 'completed' | 'error' | 'failed';
-	/** No service works on it, so it stays `accepted`. */
+	/** No service works on it, so it stays open until its old host completes it. */
 	isAbandoned: boolean;
 }
 

@@ -3,7 +3,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { testFailedEvacuations } from '#test/system/forty-vms/failed-evacuations.ts';
-import { untilPage } from '#test/system/forty-vms/full-host.ts';
+import {
+	untilAllClear,
+	untilPage,
+	untilRecord,
+	withVms,
+} from '#test/system/forty-vms/full-host.ts';
 import { fortyVms, type Lab } from '#test/system/forty-vms/lab.ts';
 import { openLab } from '#test/system/forty-vms/simulated-lab.ts';
 
@@ -62,4 +67,26 @@ test('a VM that arrives locked after Masakari has given up gets no all-clear whi
 	);
 	const { running_at = Infinity } = (await lab.readList()) ?? {};
 	assert.ok(new Date(at).getTime() - running_at >= 120_000);
+});
+
+test('return waits for an open record, for which nova-compute would remove a VM that has come back', async () => {
+	const lab = await withVms(openLab('n1', { ...fortyVms, fencing: 'power-off' }));
+	const { nova } = lab.cloud;
+	await lab.setRoom(['s1']);
+	await lab.holdRebuilds('s1');
+	await lab.crash();
+	await untilRecord(lab, 0, 'pre-migrating');
+	await lab.crash('s1');
+	await lab.setRoom(['s2']);
+	await untilAllClear(lab);
+	await lab.start();
+	await untilRecord(lab, 1, 'completed');
+	assert.match((await lab.hostmonitor('return', 'n1')).text, /if this lasts, restart it/);
+
+	nova.startCompute('n1');
+	assert.ok((await lab.hostmonitor('return', 'n1')).ok);
+	await lab.migrate('db', 'live', 'n1');
+	await lab.until('the move', async () => (await readGuests(lab)).includes('n1'));
+	nova.startCompute('n1');
+	assert.deepEqual(await readGuests(lab), ['n1']);
 });

@@ -7,7 +7,7 @@
 
 import { disabledByOperator } from '../../decide/host/disabled.ts';
 import { isComputeAlive } from '../../decide/host/heartbeats.ts';
-import { countOldCopies } from '../../decide/incident/evacuations.ts';
+import { countOldCopies, countUnfinishedCleanUps } from '../../decide/incident/evacuations.ts';
 import {
 	awaitsReturnToService,
 	lastClosedIncident,
@@ -76,8 +76,8 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 		return { kind: 'refuse', why: reasons.baselineUnknown };
 	if (!isComputeAlive(service, heartbeats))
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
-	const oldCopies = countOldCopies(evacuations);
-	if (oldCopies > 0) return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
+	const toCleanUp = countOldCopies(evacuations) || countUnfinishedCleanUps(evacuations);
+	if (toCleanUp > 0) return { kind: 'wait', why: reasons.oldCopies(toCleanUp) };
 	if (host.on_maintenance) return { kind: 'end-maintenance' };
 	return { kind: host.reserved ? 'force-up' : 'enable', service };
 }

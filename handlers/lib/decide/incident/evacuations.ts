@@ -158,6 +158,20 @@ export function countOldCopies(evacuations: readonly Evacuation[]): number {
 	return withOldCopy.size;
 }
 
+/**
+ * Counts the VMs that have left the host, and of which nova-compute has yet to complete an older record,
+ * such as that of an attempt whose destination has died. The old copy of such a VM is gone. But at its next
+ * start nova-compute removes the VM's guest once more, even if the VM has come back and runs there.
+ *
+ * A VM whose last completed record has no destination has never left, so that start would do harm now.
+ */
+export function countUnfinishedCleanUps(evacuations: readonly Evacuation[]): number {
+	const hasLeft = (vm: string) =>
+		!!evacuations.find((record) => record.vm === vm && record.status === 'completed')?.to;
+	const withOpenRecord = new Set(evacuations.filter(isOpenEvacuation).map(({ vm }) => vm));
+	return [...withOpenRecord].filter(hasLeft).length;
+}
+
 /** Whether a VM has moved, and nova-compute has completed no later record of it since. */
 export function hasMoveWithoutCleanUp(evacuations: readonly Evacuation[]): boolean {
 	const hasLaterCompletedRecord = ({ id, vm, updatedAt = Infinity }: Evacuation) =>

@@ -61,6 +61,16 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 			] as const,
 	),
 	[
+		'a host waits for the open record of an earlier attempt, because its next start would remove that VM again',
+		{ evacuations: [moved('completed'), moved('pre-migrating')] },
+		`wait: ${reasons.oldCopies(1)}`,
+	],
+	[
+		'a host does not wait for the open record of a VM that has never left, which a restart would stop',
+		{ evacuations: [{ ...moved('completed'), to: null }, moved('accepted')] },
+		'end-maintenance',
+	],
+	[
 		'a host that has missed a heartbeat waits',
 		{ beats: { missed: 1 } },
 		`wait: ${reasons.noComputeHeartbeat}`,
