@@ -5,10 +5,11 @@
 
 import type { EpochMs } from '#core/base/time.ts';
 import { wallTimeMs } from '#core/decide/host/ledger-sources.ts';
+import { failedAtMs } from '#core/decide/host/state.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { hostMatcher } from '#core/model/host-match.ts';
 import { stallsTcp } from '#core/model/links.ts';
-import { downVmsOn, recoveryOf, vmLists } from '#core/model/stored-vm-lists.ts';
+import { downVmsOn, recoveryOf, vmListOf, vmLists } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
 import { pausesInForce } from '#core/model/world.ts';
 import { sparesVms } from '../../../messages/parts.ts';
@@ -52,11 +53,21 @@ function outageTroubles({ world: { stored } }: Plan): Map<string, Trouble> {
 	return troubles;
 }
 
+/** Returns by host the outage of those that have failed or shut down. Their lists may yet lack a VM that has just arrived. */
+function failureTroubles({ view, world }: Plan): [string, Trouble][] {
+	return [...view.hosts].flatMap(([host, state]) => {
+		const since = failedAtMs(state);
+		if (since === null || vmListOf(host, world.stored)?.is_doubtful) return [];
+		return [[host, { destination: host, cause: 'outage', since }]];
+	});
+}
+
 export function unservedVmsOf(plan: Plan): UnservedVm[] {
 	const { stored, now } = plan.world;
 	const lists = vmLists(stored).filter(([, { vms }]) => vms?.some(({ on }) => on));
 	if (lists.length === 0) return [];
-	const [byHost, byVm] = [networkTroubles(plan), outageTroubles(plan)];
+	const byHost = new Map([...networkTroubles(plan), ...failureTroubles(plan)]);
+	const byVm = outageTroubles(plan);
 	const search = hostMatcher(new Set(byHost.keys()));
 	return lists.flatMap(([source, list]) => {
 		const { status_at = 0 } = recoveryOf(source, list, stored)?.record ?? {};
