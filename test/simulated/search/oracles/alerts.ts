@@ -5,6 +5,7 @@
  */
 
 import type { Finding } from '#checks/model/finding.ts';
+import { lostHostOf } from '../world/migrations.ts';
 import type { World } from '../world/world.ts';
 import { oldCopiesOn, strayGuestAlertsOf } from './old-copies.ts';
 import { hasWrongBmc, isReplayMisdated } from './questions.ts';
@@ -48,7 +49,7 @@ function isOldCopyAlerted(world: World, host: string): boolean {
 /** These ask for a look at the disks or for a guest, so only an operator can end them. */
 const codesOfPastHarm: readonly (string | null)[] = ['vms-run-twice', 'evacuated-twice'];
 
-function hasCause({ history, events, nova }: World, host: string): boolean {
+function hasCause({ history, events, nova, downVms }: World, host: string): boolean {
 	// Nothing shows whether a host that has lost its block is off, until it comes back.
 	const mayBeCutOff =
 		history('block', host).was() &&
@@ -58,6 +59,8 @@ function hasCause({ history, events, nova }: World, host: string): boolean {
 	return (
 		history('has-vms', host).isTrue ||
 		history('vms-down', host, '1').isTrue ||
+		// Its migration keeps a VM of another host down.
+		downVms.keys().some((vm) => lostHostOf(nova, vm) === host) ||
 		history('has-old-copies', host).isTrue ||
 		// Until nova-compute has cleaned up, nothing shows that a running host has no old copies.
 		(history('running', host).isTrue && nova.awaitsCleanUp(host)) ||

@@ -39,6 +39,8 @@ const saysTheSame = (a: SentEvent, b: SentEvent): boolean =>
 	a.kind === b.kind &&
 	a.code === b.code &&
 	a.parts?.outlook === b.parts?.outlook &&
+	// Each VM that is stuck in a migration needs a repair of its own.
+	(a.code !== 'migration-interrupted' || a.parts?.evidence === b.parts?.evidence) &&
 	(a.hosts.length > 1 || b.hosts.length > 1 || a.parts?.next === b.parts?.next);
 
 export function judgeRepeat(world: World, verdicts: Verdicts, page: SentEvent): void {

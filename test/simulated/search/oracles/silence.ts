@@ -12,7 +12,7 @@ import {
 	type Outage,
 	outagesOf,
 } from './questions.ts';
-import type { Excuses, Verdicts } from './verdicts.ts';
+import { type Excuses, tickSeconds, type Verdicts } from './verdicts.ts';
 
 /** How long a page may take: at all, and once the host's agents or Nova show the trouble. */
 const [maxSilenceSeconds, maxEvidentSeconds] = [600, 450];
@@ -87,6 +87,22 @@ const joinsPagedGroup = (
 		);
 	});
 
+/** Whether Consul has nothing to show of this outage, while Nova cannot show it, or is its cause. */
+function isShownOnlyByNova(world: World, { vm, host, since }: Outage): boolean {
+	const { history, events } = world;
+	if (outagesOf(world, host).length === 0) {
+		// A resize between two working hosts stops halfway without RabbitMQ.
+		if (vm.task?.startsWith('resize_') && history('rabbitmq-away').isTrue) return true;
+		return !!vm.hasHadReplay && !history('vms-readable').isTrue;
+	}
+	// The host has stopped and booted while Consul had no leader. Operators must know that Nova is away.
+	const { beganAt: bootedAt } = history('boot', host);
+	const wasUnseen =
+		bootedAt > since && history('quorum').longestBetween(since, bootedAt) <= tickSeconds;
+	const isTold = events.findLast(({ code }) => code === 'nova-unreadable')?.level === 'warning';
+	return wasUnseen && isTold;
+}
+
 function silenceExcuses(world: World, outage: Outage): Excuses {
 	const { history, controllers, now } = world;
 	const { host, since } = outage;
@@ -96,11 +112,7 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 	const isShutDownInPause = history('pause').isTrue && history('shut-down', host).was(age + 1);
 	return {
 		'no-quorum': () => isQuorumLossExcused(world),
-		// Nothing but Nova's log shows a replayed stop, because the VM's host has not failed.
-		'openstack-is-away': () =>
-			outage.vm.hasHadReplay &&
-			!history('vms-readable').isTrue &&
-			outagesOf(world, host).length === 0,
+		'openstack-is-away': () => isShownOnlyByNova(world, outage),
 		'nova-clock-is-set-back': () => isReplayMisdated(world, outage.vm),
 		'check-at-boot-is-not-logged': () => {
 			const { isTrue, beganAt } = history('rabbitmq-away');

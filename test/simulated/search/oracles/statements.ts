@@ -35,17 +35,17 @@ function isLastAlertAcknowledged({ events, history }: World, host: string): bool
 	return history('acknowledged', host).beganAt > (alert?.at ?? Infinity) - maxAgeSeconds;
 }
 
-/** Whether nova-compute has just started, and lost its link in the minute in which it checks its VMs. */
+/** Whether nova-compute has just started, and lost its link or its broker in the minute in which it checks its VMs. */
 function isCheckOfVmsLate({ history, nova, now }: World, host: string): boolean {
 	const { beganAt: startedAt } = history('nova-compute', host);
-	const seconds = history('link-down', host, 'management').longestBetween(startedAt, now);
-	const { beganAt: lostAt } = history('link-down', host, 'management');
+	const isInFirstMinute = (loss: Condition) => {
+		const seconds = loss.longestBetween(startedAt, now);
+		return seconds > 0 && seconds < nova.downSeconds && loss.beganAt < startedAt + 60;
+	};
 	return (
 		// The controllers notice a loss that hits them too.
 		history('hub').age > now - startedAt &&
-		seconds > 0 &&
-		seconds < nova.downSeconds &&
-		lostAt < startedAt + 60 &&
+		[history('link-down', host, 'management'), history('rabbitmq-away')].some(isInFirstMinute) &&
 		now < startedAt + confirmationSeconds
 	);
 }
