@@ -39,12 +39,14 @@ import { isAboutUnrecoveredHost } from './pipeline-findings.ts';
 export type Members = readonly [Finding, ...Finding[]];
 
 /** Whether the finding's host is up on no network, and sends no heartbeats. */
-export function isAboutUnreachableHost({ host, code, group }: Finding, plan: Plan): boolean {
-	const { hosts } = plan;
+export function isAboutUnreachableHost(found: Finding, plan: Plan): boolean {
+	const [{ host, code, group }, { hosts }] = [found, plan];
 	if (group) return group.unreachable;
 	// A flapping host never counts as unreachable, because it keeps coming back.
 	const vector = host === null || code === 'host-flapping' ? undefined : hosts.get(host)?.vector;
-	const isHeard = holdsOn(host ?? '', plan).some(({ gate }) => gate === 'heartbeat');
+	const isHeard = [...holdsOf(found), ...holdsOn(host ?? '', plan)].some(
+		({ gate }) => gate === 'heartbeat',
+	);
 	return !!vector && isUpNowhere(vector) && !isHeard && !isDownOnlyInConsul(host ?? '', plan);
 }
 
