@@ -21,7 +21,8 @@ export type WhyLeft = 'failed' | 'skipped' | 'given-up' | 'waits';
 export function whyLeft({ status }: ListedVm, incident: Incident | undefined): WhyLeft {
 	if (status === 'ERROR') return 'failed';
 	const { masakari_status } = incident ?? {};
-	if (masakari_status === 'finished') return 'skipped';
+	// Masakari can finish before a rebuild has ended. It has not skipped a VM whose destination then fails.
+	if (masakari_status === 'finished') return status === 'REBUILD' ? 'failed' : 'skipped';
 	return masakari_status === 'failed' || masakari_status === 'ignored' ? 'given-up' : 'waits';
 }
 
@@ -40,8 +41,10 @@ export function countVms(list: VmList, incident: Incident, now: EpochMs): VmCoun
 	const running = vms.filter(({ state }) => state === 'running');
 	// These run again on their original host, which is back.
 	const stayed = running.filter(({ on }) => on === undefined).length;
-	const failed = vms.filter(({ status, fault }) => status === 'ERROR' || fault);
-	const skipped = vms.filter((vm) => vm.state === 'left' && whyLeft(vm, incident) === 'skipped');
+	const isLeft = (vm: ListedVm, cause: WhyLeft) =>
+		vm.state === 'left' && whyLeft(vm, incident) === cause;
+	const failed = vms.filter((vm) => vm.status === 'ERROR' || vm.fault || isLeft(vm, 'failed'));
+	const skipped = vms.filter((vm) => isLeft(vm, 'skipped'));
 	const why = [
 		...failed.map(({ name, fault, is_stopped_by_masakari }) =>
 			is_stopped_by_masakari
