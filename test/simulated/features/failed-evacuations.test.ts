@@ -90,3 +90,14 @@ test('return waits for an open record, for which nova-compute would remove a VM 
 	nova.startCompute('n1');
 	assert.deepEqual(await readGuests(lab), ['n1']);
 });
+
+test('a host gets its all-clear once the VMs of its failed destination run on a third host', async () => {
+	const lab = await withVms(openLab('n1', { ...fortyVms, fencing: 'power-off' }));
+	await lab.setRoom(['s1']);
+	await lab.crash();
+	await untilRecord(lab, 0, 'done');
+	await lab.crash('s1');
+	await lab.setRoom(['s2']);
+	await untilAllClear(lab);
+	assert.deepEqual(await readGuests(lab), ['s2']);
+});

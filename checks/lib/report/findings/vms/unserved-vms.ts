@@ -54,27 +54,36 @@ function outageTroubles({ world: { stored } }: Plan): Map<string, Trouble> {
 }
 
 /** Returns by host the outage of those that have failed or shut down. Their lists may yet lack a VM that has just arrived. */
-function failureTroubles({ view, world }: Plan): [string, Trouble][] {
-	return [...view.hosts].flatMap(([host, state]) => {
+function failureTroubles({ view, world }: Plan): Map<string, Trouble> {
+	const troubles = new Map<string, Trouble>();
+	for (const [host, state] of view.hosts) {
 		const since = failedAtMs(state);
-		if (since === null || vmListOf(host, world.stored)?.is_doubtful) return [];
-		return [[host, { destination: host, cause: 'outage', since }]];
-	});
+		if (since !== null && !vmListOf(host, world.stored)?.is_doubtful)
+			troubles.set(host, { destination: host, cause: 'outage', since });
+	}
+	return troubles;
 }
 
 export function unservedVmsOf(plan: Plan): UnservedVm[] {
 	const { stored, now } = plan.world;
 	const lists = vmLists(stored).filter(([, { vms }]) => vms?.some(({ on }) => on));
 	if (lists.length === 0) return [];
-	const byHost = new Map([...networkTroubles(plan), ...failureTroubles(plan)]);
+	const [byHost, failures] = [networkTroubles(plan), failureTroubles(plan)];
 	const byVm = outageTroubles(plan);
-	const search = hostMatcher(new Set(byHost.keys()));
+	const search = hostMatcher(new Set([...byHost.keys(), ...failures.keys()]));
+	/** `on` is not read again, so the destination's own list decides if it has the VM, or has failed later. */
+	const troubleOn = (host: string, id: string, endedAt: EpochMs) => {
+		const failure = failures.get(host);
+		if (!failure) return byHost.get(host);
+		const isListed = vmListOf(host, stored)?.vms?.some((vm) => vm.id === id);
+		return isListed || failure.since > endedAt ? undefined : failure;
+	};
 	return lists.flatMap(([source, list]) => {
 		const { status_at = 0 } = recoveryOf(source, list, stored)?.record ?? {};
 		const endedAt = Math.max(list.running_at ?? now, status_at) + timersMs.detectionSkew;
 		return (list.vms ?? []).flatMap(({ id, name, state, on }) => {
 			const trouble =
-				state === 'running' && on && (byVm.get(id) ?? byHost.get(search(on)[0] ?? ''));
+				state === 'running' && on && (byVm.get(id) ?? troubleOn(search(on)[0] ?? '', id, endedAt));
 			if (!trouble) return [];
 			const { destination, cause, since } = trouble;
 			return { name, source, destination, cause, isSinceArrival: since <= endedAt };
