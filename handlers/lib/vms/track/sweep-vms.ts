@@ -135,10 +135,12 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 		if (await listBootedHosts(suspects, sweep, world, context)) hasFoundHost = true;
 		marker = page.value.next;
 	} while (marker && clock.uptime() <= context.requestStartDeadline);
-	// This comes last, because a host that has a list is not searched for earlier stops.
-	const unfinished = marker ? null : await listStartedHosts(sweep, world, context);
-	if (!unfinished && !marker && failed?.ok === false) return progressAfter(failed);
-	return unfinished ?? ({ kind: 'read', marker, hasFoundHost } as const);
+	if (marker) return { kind: 'read', marker, hasFoundHost } as const;
+	const unread = failed?.ok === false ? progressAfter(failed) : null;
+	if (unread?.kind === 'unanswered') return unread;
+	// This comes last, because a host that has a list is not searched for earlier stops or migrations.
+	const unfinished = await listStartedHosts(sweep, world, context);
+	return unfinished ?? unread ?? ({ kind: 'read', marker, hasFoundHost } as const);
 }
 
 /** Goes on with the search after an observation gap, for as many pages as the time allows. */
