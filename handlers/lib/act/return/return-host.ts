@@ -5,6 +5,7 @@
 
 import type { Context } from '../../context.ts';
 import { unrecordedBlocks } from '../../decide/fencing/block.ts';
+import { isOpenEvacuation } from '../../decide/incident/evacuations.ts';
 import {
 	awaitsReturnToService,
 	lastClosedIncident,
@@ -18,7 +19,7 @@ import { hostOfRecord } from '../../model/history.ts';
 import type { SegmentHost } from '../../model/openstack.ts';
 import { baselineOf } from '../../model/stored-vm-lists.ts';
 import type { Stored } from '../../model/world.ts';
-import { failureReasonOf } from '../../observe/nova.ts';
+import { failureReasonOf, readAllVms } from '../../observe/nova.ts';
 import { refreshHeartbeats } from '../../observe/observe.ts';
 import { liftBlock } from '../fencing/block.ts';
 import { nextReturnStep, type ReturnStep } from './return-steps.ts';
@@ -58,11 +59,14 @@ async function readNextStep(
 	const heartbeats = tracked?.heartbeats.get(nameInKv(host, stored));
 	const evacuations = await nova.readEvacuations(host.name);
 	if (!evacuations.ok) return stepAfterError(evacuations);
+	const vms = evacuations.value.some(isOpenEvacuation) ? await readAllVms(host.name, nova) : null;
+	if (vms?.ok === false) return stepAfterError(vms);
 	return nextReturnStep({
 		...facts,
 		service: service.value,
 		heartbeats,
 		evacuations: evacuations.value,
+		vmsOnHost: vms?.value.map(({ id }) => id) ?? [],
 	});
 }
 

@@ -33,6 +33,8 @@ interface ReturningHost {
 	/** An operator has asked for the return. That also ends a drain which the host's failure has interrupted. */
 	readonly isByOperator?: boolean;
 	readonly evacuations: readonly Evacuation[];
+	/** The ids of the VMs that Nova has on the host. They are read only if an evacuation is open. */
+	readonly vmsOnHost?: readonly string[];
 	readonly heartbeats?: Heartbeats | undefined;
 }
 
@@ -52,7 +54,7 @@ export type ReturnStep =
  * next failure cannot be reported.
  */
 export function nextReturnStep(returning: ReturningHost): ReturnStep {
-	const { host, service, evacuations, before, heartbeats } = returning;
+	const { host, service, evacuations, vmsOnHost = [], before, heartbeats } = returning;
 	if (service === null) return { kind: 'wait', why: reasons.computeUnlisted };
 	// A reserved host stays disabled, whoever has disabled it, or it would fill up with new VMs.
 	const mayGetVms = service?.isEnabled || (host.reserved && !host.on_maintenance);
@@ -76,7 +78,7 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 		return { kind: 'refuse', why: reasons.baselineUnknown };
 	if (!isComputeAlive(service, heartbeats))
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
-	const toCleanUp = countOldCopies(evacuations) || countUnfinishedCleanUps(evacuations);
+	const toCleanUp = countOldCopies(evacuations) || countUnfinishedCleanUps(evacuations, vmsOnHost);
 	if (toCleanUp > 0) return { kind: 'wait', why: reasons.oldCopies(toCleanUp) };
 	if (host.on_maintenance) return { kind: 'end-maintenance' };
 	return { kind: host.reserved ? 'force-up' : 'enable', service };

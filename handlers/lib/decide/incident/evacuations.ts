@@ -163,13 +163,14 @@ export function countOldCopies(evacuations: readonly Evacuation[]): number {
  * such as that of an attempt whose destination has died. The old copy of such a VM is gone. But at its next
  * start nova-compute removes the VM's guest once more, even if the VM has come back and runs there.
  *
- * A VM whose last completed record has no destination has never left, so that start would do harm now.
+ * A VM that is on the host does not count, because that start would do the harm now.
  */
-export function countUnfinishedCleanUps(evacuations: readonly Evacuation[]): number {
-	const hasLeft = (vm: string) =>
-		!!evacuations.find((record) => record.vm === vm && record.status === 'completed')?.to;
+export function countUnfinishedCleanUps(
+	evacuations: readonly Evacuation[],
+	vmsOnHost: readonly string[],
+): number {
 	const withOpenRecord = new Set(evacuations.filter(isOpenEvacuation).map(({ vm }) => vm));
-	return [...withOpenRecord].filter(hasLeft).length;
+	return withOpenRecord.difference(new Set(vmsOnHost)).size;
 }
 
 /** Whether a VM has moved, and nova-compute has completed no later record of it since. */

@@ -32,6 +32,7 @@ const moved = (status: string): Evacuation => ({ id: 1, vm: 'vm-1', status, to: 
 interface CaseInput {
 	readonly service?: Partial<ComputeService> | null;
 	readonly evacuations?: readonly Evacuation[];
+	readonly vmsOnHost?: readonly string[];
 	readonly on_maintenance?: boolean;
 	readonly reserved?: true;
 	readonly beats?: Partial<typeof alive>;
@@ -66,8 +67,8 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 		`wait: ${reasons.oldCopies(1)}`,
 	],
 	[
-		'a host does not wait for the open record of a VM that has never left, which a restart would stop',
-		{ evacuations: [{ ...moved('completed'), to: null }, moved('accepted')] },
+		'a host does not wait for the open record of a VM that is on it, which a restart would stop',
+		{ evacuations: [moved('completed'), moved('accepted')], vmsOnHost: [moved('accepted').vm] },
 		'end-maintenance',
 	],
 	[
@@ -105,7 +106,14 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 	],
 ];
 for (const [name, given, expected] of cases) {
-	const { service, evacuations = [], on_maintenance = true, reserved, beats } = given;
+	const {
+		service,
+		evacuations = [],
+		vmsOnHost = [],
+		on_maintenance = true,
+		reserved,
+		beats,
+	} = given;
 	test(name, () => {
 		const host = { uuid: 'u', name: 'n1', on_maintenance, segment: 's', segment_enabled: true };
 		const listedService = service === null ? null : { ...disabled, ...service };
@@ -113,6 +121,7 @@ for (const [name, given, expected] of cases) {
 			host: { ...host, ...(reserved && { reserved }) },
 			service: listedService,
 			evacuations,
+			vmsOnHost,
 			heartbeats: { ...alive, ...beats },
 		});
 		const actual = 'why' in step ? `${step.kind}: ${step.why}` : step.kind;
