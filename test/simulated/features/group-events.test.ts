@@ -260,6 +260,11 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 		['critical host-waits n1', 'critical host-waits n1'],
 	],
 	[
+		'one of two hosts that have died together keeps booting and dying',
+		repeat(9, [200, { n1: dead, n2: dead }], [250, { n2: dead }]),
+		['critical host-waits 2', 'critical host-waits n1'],
+	],
+	[
 		'a host flaps in its maintenance',
 		repeat(8, [20, { n1: dead }, { kv: { maintenance: { n1: overrideOf() } } }], [20, {}]),
 		[],

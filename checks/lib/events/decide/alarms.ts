@@ -81,6 +81,17 @@ function isBackSinceLastPage(
 }
 
 /**
+ * Whether one host has turned out to be flapping since an alarm that blamed a common cause. Its cable is now
+ * the suspect, and it needs a maintenance before anybody pulls that. It is told once, because the two
+ * findings can take turns.
+ */
+const isNewlyFlapping = ({ code, host }: EventTrigger, told: QueuedEvent, log: EventLog): boolean =>
+	code === 'host-flapping' &&
+	told.code === 'held-by-together' &&
+	host !== null &&
+	!log(host).some((alarm) => alarm.code === code);
+
+/**
  * Returns the trigger for those of its hosts for which it is news. `onTold` gets each alarm that has
  * given a host its step already.
  */
@@ -98,8 +109,9 @@ function newsOf(
 	);
 	const untold = all.filter((host) => {
 		const unlisted = [...cut].filter(({ group }) => !group?.ended.includes(host));
-		const told = [...(standing.get(host) ?? []), ...unlisted].filter((alarm) =>
-			givesStep(alarm, trigger, host, observation, now),
+		const told = [...(standing.get(host) ?? []), ...unlisted].filter(
+			(alarm) =>
+				givesStep(alarm, trigger, host, observation, now) && !isNewlyFlapping(trigger, alarm, log),
 		);
 		for (const alarm of told) onTold(alarm, host);
 		// In a maintenance the deadline only warns, and only of what no page has said.
