@@ -59,15 +59,18 @@ async function readNextStep(
 	const heartbeats = tracked?.heartbeats.get(nameInKv(host, stored));
 	const evacuations = await nova.readEvacuations(host.name);
 	if (!evacuations.ok) return stepAfterError(evacuations);
-	const vms = evacuations.value.some(isOpenEvacuation) ? await readAllVms(host.name, nova) : null;
-	if (vms?.ok === false) return stepAfterError(vms);
-	return nextReturnStep({
+	const returning = {
 		...facts,
 		service: service.value,
 		heartbeats,
 		evacuations: evacuations.value,
-		vmsOnHost: vms?.value.map(({ id }) => id) ?? [],
-	});
+	};
+	const step = nextReturnStep(returning);
+	// The host's VMs can only end the wait for an open record, so their listing delays no other step.
+	if (step.kind !== 'wait' || !evacuations.value.some(isOpenEvacuation)) return step;
+	const vms = await readAllVms(host.name, nova);
+	if (!vms.ok) return stepAfterError(vms);
+	return nextReturnStep({ ...returning, vmsOnHost: vms.value.map(({ id }) => id) });
 }
 
 /** Whether there is a baseline from before the host's last recovery. */

@@ -33,7 +33,7 @@ interface ReturningHost {
 	/** An operator has asked for the return. That also ends a drain which the host's failure has interrupted. */
 	readonly isByOperator?: boolean;
 	readonly evacuations: readonly Evacuation[];
-	/** The ids of the VMs that Nova has on the host. They are read only if an evacuation is open. */
+	/** The ids of the VMs that Nova has on the host. Without them, each open evacuation is waited for. */
 	readonly vmsOnHost?: readonly string[];
 	readonly heartbeats?: Heartbeats | undefined;
 }
