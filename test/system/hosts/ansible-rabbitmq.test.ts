@@ -239,35 +239,18 @@ test(
 const ownSection = { hostmonitor_config: { vm_disks: 'local', rabbitmq: { url } } };
 const waiver = { hostmonitor_rabbitmq: 'none' };
 const ownWaiver = { hostmonitor_config: { vm_disks: 'local', rabbitmq: 'none' } };
-const previousPackage = { _hostmonitor_package_version: { stdout: '0.11.0' } };
-const installed = (stdout: string) => ({ _hostmonitor_installed_version: { stdout } });
 
 for (const [title, vars, section] of [
 	['none', waiver, 'none'],
 	['none in hostmonitor_config', ownWaiver, 'none'],
 	['the mode observe', { hostmonitor_mode: 'observe' }, undefined],
 	["the operator's own section", ownSection, { url }],
-	['that section, and --check on 0.10.0', { ...ownSection, ...installed('0.10.0') }, undefined],
-	['none, and --check on 0.11.0', { ...waiver, ...installed('0.11.0') }, undefined],
-	['none, and the package of 0.11.0', { ...previousPackage, ...ownWaiver }, undefined],
-	['that package beside an own section', { ...previousPackage, ...ownSection }, { url }],
 ] as const) {
 	test(`with ${title}, a run needs no broker`, slow, async () => {
 		await checkCloud(0, {}, { ...readyToAct, ...vars });
 		assert.deepEqual(readRendered().rabbitmq, section);
 	});
 }
-
-test('a rollback removes only the waiver from the installed configuration', async () => {
-	const [before, after] = ['mode: act\n', '\n# found on the hosts: {}\n'];
-	const withSection = `${before}rabbitmq:\n  url: http://a\n`;
-	const dir = writeTree({ h1: `${before}rabbitmq: none\n${after}`, h2: withSection });
-	// h3 is a new controller, and has no file.
-	const vars = { _hostmonitor_installed_config: `${dir}/{{ inventory_hostname }}` };
-	await runTasks(0, 'rabbitmq-rollback', vars, { hosts: ['h1', 'h2', 'h3'] });
-	const read = (host: string) => readFileSync(join(dir, host), 'utf8');
-	assert.deepEqual([read('h1'), read('h2')], [before + after, withSection]);
-});
 
 test('the rules that are plain functions pass their own tests', async () => {
 	const tests = join(import.meta.dirname, 'test_rabbitmq.py');

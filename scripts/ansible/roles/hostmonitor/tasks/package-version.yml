@@ -17,6 +17,6 @@
       {{ _hostmonitor_previous_release }}. Nothing was changed. See docs/upgrade.md#roll-back.
     quiet: true
   vars:
-    _hostmonitor_previous_release: 0.11.0
+    _hostmonitor_previous_release: 0.12.0
   when: _hostmonitor_release | length > 0
   run_once: true

@@ -55,9 +55,6 @@
 - name: Change the hosts
   tags: install
   block:
-    - name: Prepare the configuration for an earlier package
-      ansible.builtin.import_tasks: rabbitmq-rollback.yml
-      when: _hostmonitor_role == 'controller' and _hostmonitor_release | length > 0 and _hostmonitor_release is version('0.12.0', '<')
     - name: Install hostmonitor and its files
       ansible.builtin.import_tasks: packages.yml
     - name: Set up or remove the sender for kdump
@@ -67,14 +64,6 @@
       ansible.builtin.set_fact:
         _hostmonitor_adds_derived: true
       run_once: true
-    - name: Read the installed release, which --check does not replace
-      ansible.builtin.command: hostmonitor --version
-      when: ansible_check_mode
-      delegate_to: "{{ _hostmonitor_first }}"
-      run_once: true
-      register: _hostmonitor_installed_version
-      changed_when: false
-      check_mode: false
     - name: Prepare the keys
       ansible.builtin.import_tasks: keys.yml
     - name: Set up the login in RabbitMQ
