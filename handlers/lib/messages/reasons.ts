@@ -66,6 +66,8 @@ export const reasons = {
 	poolsUnknown: (error: string) =>
 		`a block in Ceph would prove nothing, because Cinder's pools are unknown (${error})`,
 	noPoolListed: "Cinder's scheduler lists no pool",
+	noPoolOf: (backends: readonly string[]) =>
+		`its scheduler has never listed ${nameListText(backends)}`,
 	blockWithdrawn: 'not blocked in Ceph, because a new observation no longer allowed it',
 	blockNotListed: 'Ceph has accepted the block, but does not list it',
 	stillEvacuating: 'it stays blocked in Ceph until its evacuation has ended.',

@@ -90,7 +90,8 @@ export interface Causes {
 	/** So many VMs would lose their local disks. */
 	'local-disks': { vms: number };
 	/** Cinder keeps the volumes of this backend on the host's own disks. */
-	'serves-volumes': { backend: string };
+	/** With `isUnknown`, Cinder has never shown whether that backend is on the host's own disks. */
+	'serves-volumes': { backend: string; isUnknown?: boolean };
 	/** The VMs of the host are not known. `error` is null if Nova has not been queried yet. */
 	'disks-unknown': { error: string | null };
 	/** Nova has answered before, and does not now. */

@@ -52,8 +52,8 @@ const sessionShape = shape.object({
 });
 
 /**
- * `clients` prints the addresses of VMs' clients, and their `sessions`. `daemons` prints those of
- * Ceph's daemons, and their `hostnames`. The other actions print the addresses that are blocked.
+ * `clients` prints the addresses of VMs' clients, their `sessions`, and the cluster's `fsid`. `daemons` prints
+ * those of Ceph's daemons, and their `hostnames`. The other actions print the addresses that are blocked.
  */
 export const parseCephResult = parserOf(
 	'ceph-result',
@@ -62,6 +62,7 @@ export const parseCephResult = parserOf(
 		sessions: shape.optional(shape.listOf(sessionShape)),
 		hostnames: shape.optional(shape.listOf(shape.string)),
 		isIncomplete: shape.optional(shape.boolean),
+		fsid: shape.optional(shape.string),
 		error: shape.optional(shape.string),
 	}),
 );
@@ -92,6 +93,7 @@ export const parseQuorumStatus = parserOf(
 	shape.object({
 		quorum_names: shape.listOf(shape.string),
 		quorum_age: shape.optional(shape.integer),
+		monmap: shape.object({ fsid: shape.name }),
 	}),
 );
 

@@ -14,7 +14,7 @@ import {
 	serviceRules,
 } from '#cli/install/acl.ts';
 import { readRepositoryFile } from '#cli/repository.ts';
-import { cinderPoolsRule } from '#core/io/openstack/cinder-client.ts';
+import { cinderListRules } from '#core/io/openstack/cinder-client.ts';
 import { cinderTestRule } from '#core/io/openstack/token-faults.ts';
 import { code, requireDescriptions, table } from './markdown.ts';
 import { minimalConfig } from './settings.ts';
@@ -74,7 +74,7 @@ function openStackRows(): Row[] {
 	});
 	const cinderCall = code(`${cinderTestRule.method} ${cinderTestRule.path}`);
 	const cinderPurpose = `${withActionsOnVms}: testing that Cinder accepts the credential`;
-	const poolsCall = code(`${cinderPoolsRule.method} ${cinderPoolsRule.path}`);
+	const poolsCall = codeList(cinderListRules.map(({ method, path }) => `${method} ${path}`));
 	const poolsPurpose =
 		"Finding hosts that serve volumes, and volumes that Ceph's blocklist cannot protect";
 	return [...rows, ['Cinder', poolsCall, poolsPurpose], ['Cinder', cinderCall, cinderPurpose]];

@@ -22,6 +22,7 @@ interface Surroundings {
 export class VirtualCeph {
 	/** The network on which the VMs reach their disks. */
 	readonly network: string;
+	fsid = '11111111-1111-4111-8111-111111111111';
 	readonly blocked = new Set<string>();
 	/** By host, the address at which Ceph sees it, if that is not its own. Null if it sees none. */
 	readonly clientAddresses = new Map<string, string | null>();
@@ -109,7 +110,8 @@ export class VirtualCeph {
 				this.vmsMayBlocklist ? 'profile rbd' : 'allow r',
 			];
 			const sessions = addresses.map((client) => ({ address: client, user: 'nova', caps }));
-			return { ok: true, addresses, sessions, isIncomplete: quorumAge < timers.cephQuorumSettled };
+			const isIncomplete = quorumAge < timers.cephQuorumSettled;
+			return { ok: true, addresses, sessions, fsid: this.fsid, isIncomplete };
 		};
 	}
 }

@@ -1,6 +1,6 @@
-/** Simulates the list of pools that Cinder's scheduler has. Volumes themselves are not simulated. */
+/** Simulates Cinder's lists of pools and of volume services. Volumes themselves are not simulated. */
 
-import type { Pool, PoolsReading } from '#core/model/cinder.ts';
+import { backendOf, isListed, type Pool, type PoolsReading } from '#core/model/cinder.ts';
 import type { Machine } from './machine.ts';
 import type { Process } from './process.ts';
 
@@ -9,19 +9,31 @@ export class VirtualCinder {
 	pools: readonly Pool[] | null = null;
 	/** Why its API refuses or fails, if it does. */
 	error: string | null = null;
+	/** Why it does not list its volume services, if only that fails. */
+	servicesError: string | null = null;
 	readonly #machineOf: (name: string) => Machine;
 
 	constructor(machineOf: (name: string) => Machine) {
 		this.#machineOf = machineOf;
 	}
 
-	/** The scheduler leaves out a pool whose server does not run. */
+	/** The scheduler leaves out a pool whose server does not run. Its service is still listed. */
+	#read(): PoolsReading {
+		const { error, servicesError } = this;
+		if (error !== null) return { ok: false, error };
+		const pools = this.pools?.map((pool): Pool => {
+			const isDown =
+				isListed(pool) && pool.server && this.#machineOf(pool.server).state !== 'running';
+			return isDown ? { name: backendOf(pool.name), protocol: null } : pool;
+		});
+		return pools && servicesError !== null
+			? { ok: true, pools: pools.filter(isListed), servicesError }
+			: { ok: true, pools: pools ?? null };
+	}
+
 	readPools(process: Process): Promise<PoolsReading> {
-		const isUp = ({ server }: Pool) => !server || this.#machineOf(server).state === 'running';
-		const answer = (): PoolsReading =>
-			this.error === null
-				? { ok: true, pools: this.pools?.filter(isUp) ?? null }
-				: { ok: false, error: this.error };
-		return process.effect(answer).catch(() => ({ ok: false, error: 'Cinder: no answer' }));
+		return process
+			.effect(() => this.#read())
+			.catch(() => ({ ok: false, error: 'Cinder: no answer' }));
 	}
 }

@@ -28,3 +28,13 @@ for (const [situation, { pools, status, keys }, expected] of [
 		assert.deepEqual(findings, []);
 	});
 }
+
+test('validate --online has a note if the credential may list the pools, but not the services', async (t) => {
+	const standIn = await startStandIn({ pools: [cephPool] });
+	t.after(standIn.close);
+	standIn.forcedResponses.set(`${cinderPath}/os-services`, { status: 401, json: {} });
+	const run = { env: standIn.env, signal: t.signal };
+	const { notes, poolsError } = await checkPools(minimalConfig({ masakari: {} }), run);
+	assert.match(notes?.[0]?.text ?? '', /401.*renew the credential/);
+	assert.equal(poolsError, undefined);
+});

@@ -161,12 +161,14 @@ for (const [status, warns] of [
 }
 
 for (const settings of ['', auto]) {
-	test(`the credential for "${settings.trim()}" may list Cinder's pools`, async (t) => {
+	test(`the credential for "${settings.trim()}" may list Cinder's pools and services`, async (t) => {
 		const { protect, addCinder } = await open(t, { hasCredentialOf050: true });
 		addCinder(404);
 		const { accessRules = [] } = await protect(settings);
-		const rule = { service: 'volumev3', method: 'GET', path: '/**/scheduler-stats/get_pools' };
-		assert.ok(accessRules.some((one) => isDeepStrictEqual(one, rule)));
+		for (const path of ['/**/scheduler-stats/get_pools', '/**/os-services']) {
+			const rule = { service: 'volumev3', method: 'GET', path };
+			assert.ok(accessRules.some((one) => isDeepStrictEqual(one, rule)));
+		}
 	});
 }
 

@@ -74,7 +74,7 @@ test("the clients are those of the VMs' users on every monitor, and each monitor
 		],
 		'mon.b': [session('client.cinder', '[fd00::6]:0'), session('client.cinder', '10.2.0.2:0')],
 	};
-	const quorum = { quorum_names: ['a', 'b'], quorum_age: 90 };
+	const quorum = { quorum_names: ['a', 'b'], quorum_age: 90, monmap: { fsid: 'f1' } };
 	const ceph: RunCeph = async (command, target = '') =>
 		JSON.stringify(command === 'tell' ? sessions[target] : quorum);
 	const request = {
@@ -87,6 +87,7 @@ test("the clients are those of the VMs' users on every monitor, and each monitor
 			{ address: '10.2.0.5', user: 'client.nova', caps: 'allow r' },
 			{ address: 'fd00::6', user: 'client.cinder', caps: '' },
 		],
+		fsid: 'f1',
 	});
 	quorum.quorum_age = 89;
 	assert.equal((await answerCephRequest(request, ceph, now)).isIncomplete, true);

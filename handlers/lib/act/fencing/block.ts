@@ -57,10 +57,11 @@ const updateBlock = (
 ) => updateAnnotation(uninterruptibleKv, 'blocked', host, update);
 
 /**
- * The addresses of Ceph's clients, and a plan from an observation that began after Ceph answered.
+ * The addresses of Ceph's clients, the cluster's fsid, and a plan from an observation that began after Ceph answered.
  */
 interface Observed {
 	readonly clients: readonly string[];
+	readonly fsid: string;
 	readonly cephObjection: CephObjection;
 	readonly current: Plan;
 }
@@ -83,7 +84,8 @@ export async function observeAfterCeph(
 	]);
 	if (!clients.ok) throw new Error(reasons.cephUnreadable(clients.error));
 	const current = plan(await observe(context));
-	return { clients: clients.addresses, cephObjection: cephObjectionBy(clients, health), current };
+	const { addresses, fsid = 'unknown' } = clients;
+	return { clients: addresses, fsid, cephObjection: cephObjectionBy(clients, health), current };
 }
 
 /**
@@ -92,7 +94,7 @@ export async function observeAfterCeph(
  */
 async function setBlock(
 	job: FenceJob,
-	{ clients, current, cephObjection }: Observed,
+	{ clients, fsid, current, cephObjection }: Observed,
 	context: Context,
 ) {
 	const { host } = job;
@@ -113,21 +115,21 @@ async function setBlock(
 		actionAfterStormHold(host, world) !== null && !hasConfirmedBlock(facts, world.stored);
 	const objection = isNewInStorm ? cephObjection(host, world) : null;
 	if (objection !== null) return objection;
-	return blockAddress({ host, address, incident }, { clients, current }, context);
+	return blockAddress({ host, address, incident }, { clients, fsid, current }, context);
 }
 
 /**
  * Blocks the address, unless Ceph may know the host by a different address, or volumes may be outside
- * Ceph. The block would then not stop its writes (I13). The block is recorded in KV before Ceph is asked. Returns null
+ * this cluster. The block would then not stop its writes (I13). The block is recorded in KV before Ceph is asked. Returns null
  * once Ceph lists the block, and otherwise the reason why the host does not count as blocked.
  */
 export async function blockAddress(
 	{ host, address, incident }: { host: string; address: string; incident: Incident },
-	{ clients, current: { world } }: Omit<Observed, 'cephObjection'>,
+	{ clients, fsid, current: { world } }: Omit<Observed, 'cephObjection'>,
 	context: Context,
 ): Promise<string | null> {
 	const { ceph = withoutCeph, clock, log } = context;
-	const objection = poolsObjection(world) ?? addressObjection(host, world, clients);
+	const objection = poolsObjection(world, fsid) ?? addressObjection(host, world, clients);
 	if (objection !== null) return objection;
 	const isExpired = () => clock.uptime() - world.readsBeganAt > timers.observationLifetime;
 	if (isExpired()) return reasons.blockWithdrawn;

@@ -1,23 +1,62 @@
 /**
- * Decides what Cinder's backends mean for fencing. Ceph's blocklist stops no write to any other backend (I13),
- * and a host that serves volumes from its own disks takes them along when it is powered off.
+ * Decides what Cinder's backends mean for fencing. Ceph's blocklist stops no write to any other backend, not even
+ * to another Ceph cluster (I13). And a host that serves volumes from its own disks takes them along when it is
+ * powered off.
  *
- * Cinder's scheduler lists only the backends whose service is up and enabled, and has reported since the
- * scheduler's start. The volumes of the others stay attached. So a backend that leaves the list is
- * remembered, until an operator deletes the record.
+ * Cinder's scheduler lists only the backends whose service is up, enabled and not frozen, and has reported since
+ * the scheduler's start. The volumes of the others stay attached. So a backend that leaves the list is
+ * remembered, until an operator deletes the record. One that we have never seen there is known only by its
+ * service, and may be of any kind.
  */
 
 import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
-import { type CinderPools, cinderPoolsKey, type PoolsReading } from '../../model/cinder.ts';
+import {
+	backendOf,
+	type CinderPools,
+	cinderPoolsKey,
+	isListed,
+	type ListedPool,
+	type PoolsReading,
+} from '../../model/cinder.ts';
 import type { Cause } from '../../model/hold.ts';
+import { mayBeOneHost } from '../../model/names.ts';
 import { needsPools } from '../../model/settings.ts';
 import { ageOfPoolList, poolsDoubt } from '../../model/stored-pools.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isSameJson, type World } from '../../model/world.ts';
 
-const backendOf = (pool: string): string => pool.split('#', 1)[0] ?? pool;
+const isCeph = ({ protocol }: ListedPool): boolean => protocol.toLowerCase() === 'ceph';
+
+/** Returns what is known of each backend after a reading. */
+function backendsAfter(before: CinderPools | null, reading: PoolsReading) {
+	const all = (reading.ok && reading.pools) || [];
+	const pools = all.filter(isListed);
+	const listed = new Set(pools.map(({ name }) => backendOf(name)));
+	const merge = <T>(last: Readonly<Record<string, T>>, current: (readonly [string, T])[]) => {
+		const remembered = Object.entries(last).filter(([name]) => !listed.has(backendOf(name)));
+		return Object.fromEntries([...remembered, ...current].sort(([a], [b]) => (a < b ? -1 : 1)));
+	};
+	const others = merge(
+		before?.others ?? {},
+		pools
+			.filter((pool) => !isCeph(pool))
+			.map(({ name, protocol, server }) => [
+				backendOf(name),
+				{ protocol, ...(server && { server }) },
+			]),
+	);
+	const fsids = merge(
+		before?.fsids ?? {},
+		pools.filter(isCeph).map(({ name, fsid = '' }) => [name, fsid]),
+	);
+	const known = new Set([...Object.keys(others), ...Object.keys(fsids).map(backendOf)]);
+	// An unknown backend ends only with a list of services that lacks it, or once it shows a pool.
+	const hasServices = reading.ok && reading.pools !== null && reading.servicesError === undefined;
+	const backends = hasServices ? all.map(({ name }) => backendOf(name)) : before?.unknown;
+	return { others, fsids, unknown: [...new Set(backends).difference(known)].sort() };
+}
 
 /** Returns the record after a reading, or null if none is needed. An unchanged one is returned as it is. */
 export function withPoolsReading(
@@ -25,54 +64,63 @@ export function withPoolsReading(
 	reading: PoolsReading,
 	now: EpochMs,
 ): CinderPools | null {
-	const pools = (reading.ok && reading.pools) || [];
-	const listed = new Set(pools.map(({ name }) => backendOf(name)));
-	const entries = [
-		...Object.entries(before?.others ?? {}).filter(([backend]) => !listed.has(backend)),
-		...pools
-			.filter(({ protocol }) => protocol.toLowerCase() !== 'ceph')
-			.map(({ name, ...backend }) => [backendOf(name), backend] as const),
-	];
-	const others = Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
-	const mayHaveCinder = !reading.ok || reading.pools !== null;
-	if (!mayHaveCinder && entries.length === 0) return null;
-	const { listed_at, error: _, ...rest }: CinderPools = before ?? { version: 1, others };
-	// A controller that cannot read Cinder says nothing while another one can.
-	const isFresh = ageOfPoolList(before, now) < timersMs.poolListLifetime / 3;
-	const failure = reading.ok ? reasons.noPoolListed : shorten(reading.error, 200);
-	const dates =
-		pools.length > 0 || isFresh
-			? { listed_at: isFresh ? (listed_at ?? now) : now }
-			: { ...(listed_at !== undefined && { listed_at }), error: failure };
-	const after = { ...rest, others, ...(mayHaveCinder && dates) };
+	const backends = backendsAfter(before, reading);
+	const hasNoCinder = reading.ok && reading.pools === null;
+	if (hasNoCinder && Object.values(backends).every((some) => Object.keys(some).length === 0))
+		return null;
+	const isAnswered = reading.ok && (hasNoCinder || !!reading.pools?.some(isListed));
+	const failure = !reading.ok
+		? reading.error
+		: isAnswered
+			? reading.servicesError
+			: reasons.noPoolListed;
+	const isFresh = (at?: EpochMs) => ageOfPoolList(at, now) < timersMs.poolListLifetime / 3;
+	const { error: _, ...rest }: CinderPools = before ?? { version: 1, others: {} };
+	const after = {
+		...rest,
+		...backends,
+		...(isAnswered && !isFresh(rest.listed_at) && { listed_at: now }),
+		// A controller that cannot read Cinder says nothing while another one can.
+		...(!isFresh(rest.complete_at) &&
+			(failure === undefined ? { complete_at: now } : { error: shorten(failure, 200) })),
+	};
 	return isSameJson(before, after) ? before : after;
 }
 
-/** Returns why a block in Ceph would not stop all writes to volumes, or null. */
-export function poolsObjection(world: Pick<World, 'stored' | 'now'>): string | null {
-	const doubt = poolsDoubt(world);
+/**
+ * Returns why a block in Ceph would not stop all writes to volumes, or null. `fsid` is the cluster that has
+ * the blocklist, by default as the last fencing check has found it.
+ */
+export function poolsObjection(
+	world: Pick<World, 'settings' | 'stored' | 'now'>,
+	fsid = world.stored.annotations['ceph-clients'][world.settings.fencing.block ?? '']?.value.fsid,
+): string | null {
+	const doubt = poolsDoubt(world, fsid);
 	if (doubt === null) return null;
-	return 'error' in doubt ? reasons.poolsUnknown(doubt.error) : reasons.poolNotCeph(doubt.backends);
+	if ('backends' in doubt) return reasons.poolNotCeph(doubt.backends);
+	return reasons.poolsUnknown('error' in doubt ? doubt.error : reasons.noPoolOf(doubt.unknown));
 }
 
-/** One name may have a domain that the other lacks. In doubt a host is held. */
-const isSameMachine = (a: string, b: string): boolean =>
-	a === b || a.startsWith(`${b}.`) || b.startsWith(`${a}.`);
-
-/** The cause of the gate `disks` for a host that serves volumes. While no pool is known, it holds no host. */
+/**
+ * The cause of the gate `disks` for a host that serves volumes, or that has the service of a backend of unknown
+ * kind. While Cinder has shown no backend, it holds no host.
+ */
 export function servedVolumesHold(
 	{ host }: Pick<HostFacts, 'host'>,
 	{ settings, stored, masakari }: World,
 ): Cause | null {
-	const others = stored.annotations.pools[cinderPoolsKey]?.value.others;
-	if (others === undefined || !needsPools(settings)) return null;
+	const record = stored.annotations.pools[cinderPoolsKey]?.value;
+	if (record === undefined || !needsPools(settings)) return null;
 	const inNova = (masakari?.ok && masakari.hosts.get(host)?.name.toLowerCase()) || host;
-	const isHost = (name = '') =>
-		[host, inNova].some((own) => isSameMachine(own, name.toLowerCase()));
+	// One name may have a domain that the other lacks. In doubt a host is held.
+	const isHost = (name = '') => [host, inNova].some((own) => mayBeOneHost(own, name.toLowerCase()));
 	// A container may have a name of its own, and its service is then usually named after the host.
+	const hasService = (backend: string) => isHost(backend.split('@', 1)[0]);
 	const [backend] =
-		Object.entries(others).find(
-			([name, { server }]) => server !== undefined && [server, name.split('@', 1)[0]].some(isHost),
+		Object.entries(record.others).find(
+			([name, { server }]) => server !== undefined && (isHost(server) || hasService(name)),
 		) ?? [];
-	return backend === undefined ? null : { kind: 'serves-volumes', backend };
+	if (backend !== undefined) return { kind: 'serves-volumes', backend };
+	const unknown = record.unknown?.find(hasService);
+	return unknown ? { kind: 'serves-volumes', backend: unknown, isUnknown: true } : null;
 }

@@ -100,9 +100,11 @@ async function readBlocks(ceph: RunCeph, now: EpochMs): Promise<string[]> {
 async function readClients(ceph: RunCeph, access: CephAccess): Promise<CephAnswer> {
 	const { vm_users = defaultVmUsers, other_addresses = [] } = access;
 	const entities = vm_users.map((user) => `client.${withoutType(user)}`);
-	const { quorum_names, quorum_age = 0 } = parseQuorumStatus(
-		...(await readJson(ceph, 'quorum_status')),
-	);
+	const {
+		quorum_names,
+		quorum_age = 0,
+		monmap,
+	} = parseQuorumStatus(...(await readJson(ceph, 'quorum_status')));
 	const byMonitor = await Promise.all(
 		quorum_names.map(async (name) =>
 			parseSessionsOf(entities, ...(await readJson(ceph, 'tell', `mon.${name}`, 'sessions'))),
@@ -121,6 +123,7 @@ async function readClients(ceph: RunCeph, access: CephAccess): Promise<CephAnswe
 	return {
 		addresses: [...new Set(sessions.map(({ address }) => address))],
 		sessions,
+		fsid: monmap.fsid,
 		...(quorum_age < timers.cephQuorumSettled && { isIncomplete: true }),
 	};
 }

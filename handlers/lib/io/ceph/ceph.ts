@@ -7,10 +7,11 @@ import { type CephRequest, parseCephResult } from '../../schema/ceph.ts';
 import { loadCephAccess } from '../config/load-config.ts';
 import { executablePath } from '../executable-path.ts';
 
-/** A list of IP addresses. Only the action `clients` has `sessions`. */
+/** A list of IP addresses. Only the action `clients` has `sessions`, and the cluster's `fsid`. */
 export interface CephAnswer {
 	readonly addresses: readonly string[];
 	readonly sessions?: readonly CephSession[];
+	readonly fsid?: string;
 	/** Only the action `daemons` has these. */
 	readonly hostnames?: readonly string[];
 	/**

@@ -34,6 +34,7 @@ const sessions = ['10.77.0.3:0', '10.77.0.4:0'].map((addr) => ({
 const cephAnswer = {
 	quorum_names: ['a'],
 	quorum_age: 3600,
+	monmap: { fsid: 'a' },
 	blocklist: {},
 	health: { checks: {} },
 	mgrmap: { available: true },

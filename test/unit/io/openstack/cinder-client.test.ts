@@ -6,7 +6,7 @@ import { openAuthorize } from '#core/io/openstack/authorize.ts';
 import { readPools } from '#core/io/openstack/cinder-client.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { noTokenFile } from '#core/io/openstack/token-file.ts';
-import { cephPool, cinderPath, lvmPoolOn } from '#test/support/stand-in/cinder.ts';
+import { cephFsid, cephPool, cinderPath, lvmPoolOn } from '#test/support/stand-in/cinder.ts';
 import {
 	monitorUser,
 	type StandInOptions,
@@ -22,17 +22,55 @@ async function open(t: TestContext, options: StandInOptions) {
 	return { standIn, read: () => readPools(authorize, t.signal) };
 }
 
-test('each pool has its protocol, and one of LVM its host', async (t) => {
+test('each pool has its protocol, one of Ceph its fsid, and one of LVM its host', async (t) => {
 	const odd = { name: 'c1@odd#1', capabilities: {} };
 	const { read } = await open(t, { pools: [cephPool, lvmPoolOn('n1'), odd] });
 	assert.deepEqual(await read(), {
 		ok: true,
 		pools: [
-			{ name: 'c1@rbd-1#rbd-1', protocol: 'ceph' },
+			{ name: 'c1@rbd-1#rbd-1', protocol: 'ceph', fsid: cephFsid },
 			{ name: 'n1@lvm-1#lvm-1', protocol: 'iSCSI', server: 'n1' },
 			{ name: 'c1@odd#1', protocol: 'unknown protocol' },
 		],
 	});
+});
+
+for (const [location, fsid] of [
+	['ceph::F1:cinder:volumes', 'f1'],
+	[`ceph:/var/lib/ceph/${cephFsid}/${'long/'.repeat(50)}a:b.conf:f1:cinder:volumes`, 'f1'],
+	['ceph:cinder:volumes', undefined],
+	[undefined, undefined],
+]) {
+	test(`the location ${location?.slice(0, 30)} has the fsid ${fsid}`, async (t) => {
+		const capabilities = { storage_protocol: 'ceph', location_info: location };
+		const { read } = await open(t, { pools: [{ name: 'a', capabilities }] });
+		const pools = [{ name: 'a', protocol: 'ceph', ...(fsid && { fsid }) }];
+		assert.deepEqual(await read(), { ok: true, pools });
+	});
+}
+
+test('a volume service without a pool is a backend of unknown kind, unless its cluster has one', async (t) => {
+	const { standIn, read } = await open(t, { pools: [{ ...cephPool, name: 'all@rbd#rbd' }] });
+	standIn.cinder.services = [
+		{ host: 'c1@rbd', cluster: 'all@rbd' },
+		{ host: 'c1@nfs', cluster: 'all@nfs' },
+		{ host: 'c2@nfs', cluster: 'all@nfs' },
+		{ host: 'n1@lvm' },
+	];
+	assert.deepEqual(await read(), {
+		ok: true,
+		pools: [
+			{ name: 'all@rbd#rbd', protocol: 'ceph', fsid: cephFsid },
+			{ name: 'all@nfs', protocol: null },
+			{ name: 'n1@lvm', protocol: null },
+		],
+	});
+});
+
+test('if only the services are refused, the reading has the pools, and says so', async (t) => {
+	const { standIn, read } = await open(t, { pools: [cephPool] });
+	standIn.forcedResponses.set(`${cinderPath}/os-services`, { status: 401, json: {} });
+	assert.match(JSON.stringify(await read()), /"ok":true.*c1@rbd-1.*"servicesError":".*401/);
 });
 
 test('a catalog without Cinder means that there are no volumes', async (t) => {

@@ -104,6 +104,7 @@ export type CephReading =
 			readonly sessions: readonly CephSession[];
 			/** Clients may be missing, because the monitors have only just formed their quorum. */
 			readonly isIncomplete?: boolean;
+			readonly fsid?: string | undefined;
 			readonly blocks: readonly string[];
 	  }
 	| { readonly ok: false; readonly error: string };
