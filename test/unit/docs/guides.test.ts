@@ -29,7 +29,7 @@ const parsers: Readonly<Record<string, (text: string) => unknown>> = {
 		parseMatrix(parseYaml('matrix.yaml', text), [...standardNetworks, 'storage2']),
 	'# /etc/hostmonitor/fencing.yaml': (text) =>
 		parseFencingFile(parseYaml('fencing.yaml', text, fencingYamlOptions)),
-	"# policy.yaml of Masakari's API and of Nova's": (text) => parse(text),
+	"# policy.yaml of Masakari's API, of Nova's and of Cinder's": (text) => parse(text),
 	'# /root/secrets.yml': (text) => parse(text),
 	'# bmc-vault.yml': (text) => parse(text),
 };
