@@ -7,6 +7,7 @@ import './dead-host.ts';
 import './vms.test.ts';
 import './nova.test.ts';
 import './availability.test.ts';
+import './projects.test.ts';
 import './nova-contract.test.ts';
 import './client.test.ts';
 import './contract.test.ts';

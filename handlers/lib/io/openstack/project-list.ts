@@ -7,6 +7,9 @@ import { request } from '../http/http.ts';
 import { type Authorize, describeResponse } from './api-request.ts';
 
 const limits = { timeoutMs: 5000, connectTimeoutMs: 2000 };
+/** Without a `limit`, Keystone 27 and later end the list at this length, and do not say that there is more. */
+const pageSize = '1000';
+const maxPages = 100;
 
 /** A 401 does not discard the token, because it means that the credential lacks the access rule. */
 export async function readProjects(
@@ -15,19 +18,25 @@ export async function readProjects(
 ): Promise<ProjectsReading> {
 	try {
 		const { identity, headers, tls } = await authorize();
-		const response = await request({
-			url: `${identity}/projects`,
-			method: 'GET',
-			headers: { Accept: 'application/json', ...headers },
-			tls,
-			signal,
-			...limits,
-		});
-		if (response.status !== 200)
-			return { ok: false, error: `Keystone: ${describeResponse(response)}` };
-		const { projects, truncated } = parseProjects(response.json(), 'GET /projects');
-		const names = new Map(projects.map(({ id, name }) => [id, name]));
-		return { ok: true, names, isComplete: !truncated };
+		const names = new Map<string, string>();
+		for (let [page, marker] = [1, '']; ; page++) {
+			const response = await request({
+				url: `${identity}/projects?${new URLSearchParams({ limit: pageSize, ...(marker && { marker }) })}`,
+				method: 'GET',
+				headers: { Accept: 'application/json', ...headers },
+				tls,
+				signal,
+				...limits,
+			});
+			if (response.status !== 200)
+				return { ok: false, error: `Keystone: ${describeResponse(response)}` };
+			const { projects, truncated, links } = parseProjects(response.json(), 'GET /projects');
+			for (const { id, name } of projects) names.set(id, name);
+			// The link itself may name an address that only Keystone's proxy can reach.
+			const next = links?.next ? projects.at(-1)?.id : undefined;
+			if (!next || page === maxPages) return { ok: true, names, isComplete: !truncated && !next };
+			marker = next;
+		}
 	} catch (error) {
 		return { ok: false, error: `Keystone: ${messageOf(error)}` };
 	}
