@@ -14,6 +14,7 @@ import { startBarrierProxy } from '#test/support/clusters/barrier-proxy.ts';
 import { manyHostsRewriter } from '#test/support/clusters/many-hosts.ts';
 import { literalPattern } from '#test/support/findings.ts';
 import { hostNames } from '#test/support/memory/world.ts';
+import { serveJson } from '#test/support/servers/json-server.ts';
 import { type MasakariApi, startMasakariApi } from '#test/support/stand-in/masakari/api.ts';
 import { startRabbitmq } from '#test/support/stand-in/rabbitmq.ts';
 import { openSharedCloud, type SharedCloud } from './shared-cloud.ts';
@@ -103,6 +104,18 @@ describe('hostmonitor', () => {
 			/warning: .*compute-1.*install-manual\.md#add-the-reachability-checks.* \[reaches-missing\]$/m,
 		);
 		assert.doesNotMatch(online, /warning(?!.*\[reaches-missing\])/);
+	});
+
+	test('validate --online reads a Masakari that fails each list with a notification of yesterday', async (t) => {
+		const { endpoint } = await serveJson(t, ({ searchParams }) => {
+			const since = Date.parse(searchParams.get('generated-since') ?? '');
+			return since < Date.now() - 86_400_000
+				? { status: 500, json: {} }
+				: { json: { segments: [], notifications: [] } };
+		});
+		const config = shared.writeConfig({ masakari: { endpoint, auth: 'none' } });
+		const online = await runCli(0, 'validate --online', config);
+		assert.match(online, /^ {2}Masakari: reachable/m);
 	});
 
 	test('validate --online is ready to act in mode observe, once no point is open', async (t) => {
