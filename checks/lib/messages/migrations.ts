@@ -14,7 +14,7 @@ import {
 	vmsText,
 	type Wording,
 } from './parts.ts';
-import { evacuateCommand, resetCommand } from './rebuilds.ts';
+import { answerYes, evacuateCommand, resetCommand } from './rebuilds.ts';
 
 /** The words that the texts of one step are made of. `id` is `ID` if several VMs are in that step. */
 interface Names {
@@ -46,14 +46,27 @@ const restoreDiskText = ({ id }: Names): string =>
 const rebootCommand = ({ id }: Names): string =>
 	`openstack server set --state active ${id} && openstack server reboot --hard ${id}`;
 
+/** Only an operator's credentials can read ports and volumes, and this command has them. */
+const planCommand = ({ failed }: Names): string =>
+	`${fixes.restartVms({ name: failed })} --dry-run`;
+
 interface HostState {
 	readonly isBack?: boolean;
 	readonly hasSharedDisks?: boolean | undefined;
+	/** The repair of the VM's ports and volumes. Empty if they need none, and absent if they were not read. */
+	readonly bindingsRepair?: string;
 }
 
 /** Returns the repair of a harmful step. It begins in lower case. */
-function harmfulRepairOf(step: MigrationStep, names: Names, isHeld: boolean): string {
-	if (step === 'live-from') return removeGuestText(names);
+function harmfulRepairOf(
+	step: MigrationStep,
+	names: Names,
+	{ isHeld, bindingsRepair }: HostState & { readonly isHeld?: boolean },
+): string {
+	// Cinder fails each evacuation while a volume has its attachment on the source too.
+	const attachments =
+		bindingsRepair ?? `Delete any attachment that \`${planCommand(names)}\` names.`;
+	if (step === 'live-from') return sentences(removeGuestText(names), isHeld && attachments);
 	if (step === 'revert-from')
 		return `restart nova-compute on ${names.other}. ${capitalize(removeGuestText(names))}`;
 	return isHeld
@@ -74,7 +87,17 @@ function stuckRepairOf(
 			text: `reset nothing while ${other} copies the disk. If the VM ends in ERROR there, reboot it hard. Otherwise another alert follows.`,
 		};
 	const isEvacuated = step === 'arrived' && !host.isBack;
+	// A reboot would use the ports and volumes as the move has left them. An evacuation binds them anew.
+	const bindingsRepair = isEvacuated ? '' : host.bindingsRepair;
+	if (bindingsRepair === undefined)
+		return {
+			text: `their repair depends on where their ports and volumes are. To see it, run: ${planCommand(names)}`,
+			fix: planCommand(names),
+		};
 	const fix = isEvacuated ? `${resetCommand(id)} && ${evacuateCommand(id)}` : rebootCommand(names);
+	const action = bindingsRepair
+		? `go on, ${answerYes}. ${capitalize(bindingsRepair)}`
+		: `${answerYes}, run: ${fix}`;
 	// A guest may still run on a host that is only cut off, and a request in its queue would undo the repair.
 	const condition = host.isBack
 		? `only if \`virsh domstate ${id}\` finds no guest on ${failed} or ${other}`
@@ -82,9 +105,9 @@ function stuckRepairOf(
 	// The other host has removed its own copy of a local disk.
 	const mayLackDisk =
 		step !== 'copied-from' && !host.hasSharedDisks && vms.some((vm) => vm.has_own_disk);
-	if (!mayLackDisk) return { text: `${condition}, run: ${fix}`, fix };
+	if (!mayLackDisk) return { text: `${condition}, ${action}`, fix };
 	return {
-		text: `a local disk is now only on ${failed}: follow the runbook. For a shared disk, ${condition}, run: ${fix}`,
+		text: `a local disk is now only on ${failed}: follow the runbook. For a shared disk, ${condition}, ${action}`,
 	};
 }
 
@@ -102,12 +125,14 @@ const repairsOf = (
 ) =>
 	[...Map.groupBy(vms, ({ step }) => step)].map(([step, alike]): { text: string; fix?: string } =>
 		isHarmful({ step })
-			? { text: harmfulRepairOf(step, namesOf(alike, failed), !!host.isHeld) }
+			? { text: harmfulRepairOf(step, namesOf(alike, failed), host) }
 			: stuckRepairOf(step, alike, namesOf(alike, failed), host),
 	);
 
 const joined = (repairs: readonly { readonly text: string }[]): string =>
-	repairs.map(({ text }) => text).reduce((all, text) => `${all.replace(/\.$/, '')}. Also, ${text}`);
+	[...new Set(repairs.map(({ text }) => text))].reduce(
+		(all, text) => `${all.replace(/\.$/, '')}. Also, ${text}`,
+	);
 
 /** `live migration to n2, where its guest may run already`. `failed` is the host that has failed. */
 export const interruptedStepText = (vm: MigratingVm, failed: string): string =>
@@ -186,8 +211,8 @@ function interruptedWording(
 		evidence,
 		outlook: 'No evacuation helps them, and hostmonitor does not reset them.',
 		next: joined(repairs),
-		fix: (repairs.length === 1 && repairs[0]?.fix) || null,
-		details: `After a live migration, check the VM's ports and volumes. This alert ends once Nova has started the VMs. If they work without that, run: ${acknowledge}`,
+		fix: (new Set(repairs.map(({ fix }) => fix)).size === 1 && repairs[0]?.fix) || null,
+		details: `This alert ends once Nova has started the VMs. If they work without that, run: ${acknowledge}`,
 	};
 }
 

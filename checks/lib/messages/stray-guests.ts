@@ -5,6 +5,7 @@ import type { StrayGuest } from '#core/model/vm-list.ts';
 import { startsGuest } from '#core/vms/decide/old-requests.ts';
 import type { HostFindingFacts } from '../model/finding-facts.ts';
 import { sentences, type Templates, vmsText, type Wording } from './parts.ts';
+import { answerYes, resetCommand } from './rebuilds.ts';
 
 const namesText = (strays: readonly StrayGuest[]): string =>
 	nameListText(
@@ -23,7 +24,7 @@ function strayGuestsWording({
 	const fix = fixes.acknowledge({ name });
 	const id = only ? shellQuote(only.id) : 'ID';
 	const look = `on ${hosts}, look for the guest with \`virsh domstate ${id}\``;
-	const resetState = `openstack server set --state active ${id}`;
+	const resetState = resetCommand(only?.id ?? 'ID', 'active');
 	const deleted = strays.filter(({ action }) => action === 'delete');
 	const detached = strays.filter(({ action }) => action === 'detach_volume');
 	if (deleted.length === strays.length)
@@ -61,7 +62,7 @@ function strayGuestsWording({
 			outlook: isStopped
 				? 'Nova powers off their guests within 10 min, and you must then start them.'
 				: 'Their guests probably run, but cannot be stopped or rebooted.',
-			next: `${look}, and remove any with \`virsh destroy\`${but}. Only then, and if the VM works, run: ${resetState} && ${fix}`,
+			next: `${look}, and remove any with \`virsh destroy\`${but}. Only then, and if the VM works, ${answerYes}, run: ${resetState} && ${fix}`,
 			fix,
 			details: sentences(
 				otherSteps,
@@ -77,7 +78,7 @@ function strayGuestsWording({
 			'Two guests of one VM corrupt its disk. If you have found two, check that disk.',
 			otherSteps,
 			spoiled.length > 0 &&
-				`Nova has replayed an old request for ${namesText(spoiled)}. If such a VM works, run \`${resetState}\`.`,
+				`Nova has replayed an old request for ${namesText(spoiled)}. If such a VM works, run \`${resetState}\`, ${answerYes}.`,
 		),
 	};
 	if (strays.some(({ action }) => startsGuest(action)))

@@ -24,9 +24,13 @@ const vnicTypesWithPciAddress =
 	/^((accelerator-)?direct(-physical)?|macvtap|virtio-forwarder|vdpa|remote-managed)$/;
 const parseVolumesOfVm = parserOf(
 	'nova-volume-attachments',
-	object({ volumeAttachments: listOf(object({ volumeId: uuid })) }),
+	object({
+		volumeAttachments: listOf(
+			object({ volumeId: uuid, attachment_id: shape.optional(textOrNull) }),
+		),
+	}),
 );
-const attachment = object({ server_id: textOrNull, host_name: textOrNull });
+const attachment = object({ attachment_id: uuid, server_id: textOrNull, host_name: textOrNull });
 const parseVolume = parserOf(
 	'cinder-volume',
 	object({ volume: object({ attachments: listOf(attachment) }) }),
@@ -44,7 +48,12 @@ async function logIn(cloud: CloudConfig, requestOptions: RequestOptions) {
 	// Any address of Masakari spares its look-up.
 	const login = { ...cloud, endpoint: cloud.authUrl };
 	const { token, tls, catalog } = await openKeystoneSession(login, requestOptions);
-	const headers = { Accept: 'application/json', 'X-Auth-Token': token };
+	// Nova names the attachment that it uses from 2.89 on (Nova 24, Xena). An older one would refuse that number.
+	const headers = {
+		Accept: 'application/json',
+		'OpenStack-API-Version': 'compute latest',
+		'X-Auth-Token': token,
+	};
 	return async <T>(service: keyof typeof services, path: string, parse: Parse<T>) => {
 		try {
 			const [type, version] = services[service];
@@ -84,10 +93,22 @@ export function openBindingsReader(cloud: CloudConfig, signal: AbortSignal): Rea
 					...(vnicTypesWithPciAddress.test(vnicType ?? '') && { hasPciAddress: true }),
 				}),
 			);
-			for (const { volumeId: id } of volumeAttachments) {
+			for (const { volumeId: id, attachment_id: usedId } of volumeAttachments) {
 				const { volume } = await get('Cinder', `/volumes/${id}`, parseVolume);
 				const own = volume.attachments.filter(({ server_id }) => server_id === vm);
-				bindings.push({ kind: 'volume', id, hosts: own.flatMap((one) => one.host_name || []) });
+				const unused = usedId ? own.filter(({ attachment_id }) => attachment_id !== usedId) : [];
+				const hostsOf = (some: typeof own) => some.flatMap(({ host_name }) => host_name || []);
+				bindings.push({
+					kind: 'volume',
+					id,
+					hosts: hostsOf(own.filter((one) => !unused.includes(one))),
+				});
+				for (const one of unused)
+					bindings.push({
+						kind: 'unused-attachment',
+						id: one.attachment_id,
+						hosts: hostsOf([one]),
+					});
 			}
 			return { ok: true, value: bindings };
 		} catch (error) {

@@ -83,10 +83,10 @@ function end(nova: VirtualNova, { record, to }: Attempt, status: Evacuation['sta
 }
 
 /** Only a refused claim leaves the VM's state as it was. */
-function fail(nova: VirtualNova, attempt: Attempt, error: string): void {
+function fail(nova: VirtualNova, attempt: Attempt, error: string, failedIn: string[] = []): void {
 	const [{ request, to: host }, { vm }] = [attempt, attempt.record];
 	const name = host ? 'compute_rebuild_instance' : 'rebuild_server';
-	vm.events.set(request, { name, host, error, hasEnded: true });
+	vm.events.set(request, { name, host, error, failedIn, hasEnded: true });
 	nova.failAction(vm, error === refusals.claim ? vm.state : 'error', error);
 	end(nova, attempt, host ? 'failed' : 'error');
 }
@@ -103,6 +103,10 @@ function rebuild(nova: VirtualNova, attempt: Attempt): void {
 	}
 	if (nova.heldRebuilds.has(`${vm.id} ${to}`)) {
 		time.after(1, () => rebuild(nova, attempt));
+		return;
+	}
+	if (to !== null && vm.unusedAttachmentOn !== null) {
+		fail(nova, attempt, 'duplicate connectors detected on volume', ['_prep_block_device']);
 		return;
 	}
 	const canStart = to !== null && nova.canStartVms(to) && !nova.rebuildErrors.has(to);

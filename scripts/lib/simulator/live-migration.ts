@@ -19,17 +19,21 @@ export function migrateLive(
 	const [from, move] = [vm.host, begin(nova, vm, 'live-migration', to, 'preparing')];
 	const works = (host: string) =>
 		nova.cloud.networks.on(nova.network).isOnline(host) && nova.canWrite(host);
+	const earlierAttachmentOn = vm.unusedAttachmentOn;
+	if (!vm.hasLocalDisk && !vm.hasDiskFile) vm.unusedAttachmentOn = from;
 	let isBroken = false;
 	const isCutShort = () => {
 		isBroken ||= !works(from) || !works(to) || vm.copies.get(from)?.isBroken !== false;
 		return isBroken;
 	};
 	const rollBack = (status: string) => {
+		vm.unusedAttachmentOn = earlierAttachmentOn;
 		if (vm.task === 'migrating') nova.update(vm, { task: null });
 		end(move, status, 'failed');
 	};
 	// Only the destination stores the new host. If it does not answer, the source still ends the record.
 	const finish = () => {
+		vm.unusedAttachmentOn = earlierAttachmentOn;
 		if (!nova.sendsHeartbeats(to) || !vm.copies.has(to) || vm.task !== 'migrating')
 			return nova.cloud.time.after(rpcTimeoutSeconds, () => end(move, 'completed', 'failed'));
 		nova.update(vm, { host: to, task: null });

@@ -27,6 +27,8 @@ export class VirtualVm {
 	/** Its disk is a file on a store that all hosts share. A resize copies it, as it does a local disk. */
 	hasDiskFile = false;
 	hasUnfinishedDisk = false;
+	/** The source of a live migration on which its volume still has an attachment. Cinder then fails each evacuation. */
+	unusedAttachmentOn: string | null = null;
 	isHaEnabled = false;
 	host: string;
 	state: VmState = 'active';

@@ -253,12 +253,12 @@ test('if the forecast strands VMs, drain needs --yes, and then moves what fits',
 	assert.deepEqual([ok, places().slice(1), isInMaintenance()], [false, ['n01', 'n01'], false]);
 });
 
-test('drain waits for a slow migration that is under way, queues none, and aborts none', async () => {
+test('drain waits for a slow migration that is under way, queues none, and advises no abort', async () => {
 	const { drain, nova, second, places } = await open();
 	migrateLive(nova, second, 'n02', 600);
 	nova.onAction = () => assert.equal(second.task, null);
 	const { ok, text } = await drain();
-	assert.match(text, /migrating for 9 min\. To abort that, run: openstack .* migration abort/);
+	assert.match(text, /migrating for 9 min$/m);
 	assert.deepEqual([ok, nova.migrations.length, places()[1]], [true, 3, 'n02']);
 });
 
@@ -268,12 +268,16 @@ const uncleanEnds: Readonly<Record<string, (story: Story) => void>> = {
 		Object.assign(nova.serviceOf(nova.migrations[0]?.to ?? ''), { isStarted: false }),
 };
 for (const [what, cause] of Object.entries(uncleanEnds))
-	test(`drain stops, and advises no reset, if a VM ${what}`, async () => {
+	test(`drain stops, and advises no reset before a look at both hosts, if a VM ${what}`, async () => {
 		const story = await open();
 		story.inStep(story.first, 'switched', () => cause(story));
 		const { ok, text } = await story.drain();
 		assert.match(text, /Stopped: .*Its guest may run on n01 or on n0\d/);
-		assert.doesNotMatch(text, /reset|--state/);
+		assert.equal(
+			/Only if it runs on n01 alone, run `.* --state active/.test(text),
+			what === 'ends in ERROR',
+		);
+		assert.doesNotMatch(text.split('Only if')[0] ?? '', /reset|--state/);
 		assert.deepEqual([ok, story.nova.migrations.length], [false, 1]);
 	});
 
@@ -325,12 +329,20 @@ for (const step of ['pre-live', 'copy-memory', 'switched'])
 			assert.ok(Math.max(...copies()) <= 1);
 		}
 		assert.equal(isInMaintenance(), false);
-		if (step === 'pre-live') assert.deepEqual(copies(), [1, 1, 1]);
-		else assert.ok(pages().some(({ code }) => code === 'held-by-migration'));
+		// In the first step no guest can have switched, but the volume's second attachment fails the evacuation.
+		const [guests, code] =
+			step === 'pre-live'
+				? [2, 'recovery-failed']
+				: [step === 'switched' ? 2 : 1, 'held-by-migration'];
+		assert.deepEqual(
+			[copies().filter(Boolean).length, pages().map((page) => page.code)],
+			[guests, [code]],
+		);
 	});
 
 test('`return` ends a drain that a failure has interrupted, and moves all former VMs back', async () => {
 	const { drain, cloud, second, inStep, wait, run, places, clear, isEnabled } = await open();
+	second.hasDiskFile = true;
 	inStep(second, 'pre-live', () => cloud.machine('n01').enter('off'));
 	await drain();
 	await wait(600);

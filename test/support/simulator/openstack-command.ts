@@ -14,6 +14,11 @@ const requests = {
 export function runOpenstack(nova: VirtualNova, line: string): boolean {
 	const vm = nova.vms.find(({ id }) => line.endsWith(` ${id}`));
 	if (!vm || nova.isAway) return false;
+	if (line.includes('volume attachment delete')) {
+		const hasAttachment = vm.unusedAttachmentOn !== null;
+		vm.unusedAttachmentOn = null;
+		return hasAttachment;
+	}
 	if (line.includes('server evacuate')) return evacuate(nova, vm, 'admin') === 200;
 	const [, request] = Object.entries(requests).find(([words]) => line.startsWith(words)) ?? [];
 	return request !== undefined && requestOnVm(nova, vm, request, 'admin');

@@ -1,12 +1,12 @@
-/** Tests what `restart-vms` makes of the answers of Neutron and Cinder after a failed evacuation. */
+/** Tests what `restart-vms` makes of the answers of Neutron and Cinder after a move has broken off. */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { layOut } from '#cli/cli/layout.ts';
 import { loadOperatorCloud } from '#cli/cli/operator-credentials.ts';
 import { openBindingsReader } from '#cli/cli/vm-bindings.ts';
-import { strayBindingsText } from '#cli/operate/restart-vms/repair-texts.ts';
-import { readStrayBindings } from '#core/vms/restart/stray-bindings.ts';
+import { deleteAttachmentsText, strayBindingsText } from '#cli/operate/restart-vms/repair-texts.ts';
+import { mayHaveMovedBindings, readStrayBindings } from '#core/vms/restart/stray-bindings.ts';
 import { type BoundHosts, setBindings } from '#test/support/stand-in/bindings.ts';
 import { startStandIn } from '#test/support/stand-in/openstack.ts';
 import { extendTimeouts } from '#test/support/timeouts.ts';
@@ -17,7 +17,16 @@ const failedOn = (to: string | null, id = vm.id) => ({ id: 1, vm: id, status: 'f
 const rows: readonly (readonly [string, BoundHosts, RegExp | null])[] = [
 	['all is bound to its host', { port: 'n1', volume: ['n1'] }, null],
 	['it has no volume, and the cloud no Cinder', { port: 'n1' }, null],
-	['its volume has a second attachment', { port: 'n1', volume: ['n2', 'n1'] }, null],
+	[
+		'Nova uses the attachment on the destination of a live migration',
+		{ port: 'n1', volume: ['n2', 'n1'] },
+		/a volume on n2 and an unused attachment on n1.* attachment delete .* refresh vm1 /s,
+	],
+	[
+		'an old Nova does not say which of two attachments it uses',
+		{ port: 'n1', volume: ['n2', 'n1'], isOldNova: true },
+		null,
+	],
 	[
 		'its port is elsewhere',
 		{ port: 'n2', volume: ['n1'] },
@@ -42,22 +51,65 @@ const rows: readonly (readonly [string, BoundHosts, RegExp | null])[] = [
 	['Neutron hides the binding', { port: undefined }, /cannot be read \(Neutron: /],
 ];
 
+async function readStray(t: TestContext, next: 'start' | 'evacuate', hosts: BoundHosts) {
+	extendTimeouts(t);
+	const standIn = await startStandIn();
+	t.after(() => standIn.close());
+	setBindings(standIn, vm.id, hosts);
+	return await readStrayBindings(
+		vm,
+		next,
+		openBindingsReader(loadOperatorCloud(standIn.env), t.signal),
+	);
+}
+
 for (const [what, hosts, expected] of rows) {
 	test(`a VM is ${expected ? 'left down' : 'started'} if ${what}`, async (t) => {
-		extendTimeouts(t);
-		const standIn = await startStandIn();
-		t.after(() => standIn.close());
-		setBindings(standIn, vm.id, hosts);
-		const read = openBindingsReader(loadOperatorCloud(standIn.env), t.signal);
-		const stray = await readStrayBindings(vm, [failedOn('n2')], read);
+		const stray = await readStray(t, 'start', hosts);
 		assert.match(stray ? strayBindingsText(vm, stray) : 'none', expected ?? /^none$/);
 	});
 }
 
-test('nothing is read unless another host has begun to rebuild this VM', async () => {
-	const records = [failedOn(null), failedOn('n1'), failedOn('n2', 'vm2')];
-	assert.equal(await readStrayBindings(vm, records, () => assert.fail()), null);
+for (const [what, hosts, isLeft] of [
+	['its volume has a second attachment', { port: 'n1', volume: ['n2', 'n1'] }, true],
+	['its port and its volume are merely elsewhere', { port: 'n2', volume: ['n2'] }, false],
+	['its bindings cannot be read', { port: undefined }, false],
+] as const)
+	test(`a VM is ${isLeft ? 'not ' : ''}evacuated if ${what}`, async (t) => {
+		const stray = await readStray(t, 'evacuate', hosts);
+		assert.equal(stray !== null, isLeft);
+		assert.equal(
+			deleteAttachmentsText(stray ?? undefined).match(/ delete /g)?.length,
+			isLeft ? 1 : undefined,
+		);
+	});
+
+const migration = (status: string, to: string | null = 'n2') => ({
+	...failedOn(to),
+	type: 'live-migration',
+	from: 'n1',
+	status,
 });
+
+for (const [what, evacuations, migrations, isRead] of [
+	['another host has begun to rebuild the VM', [failedOn('n2')], [], true],
+	[
+		'no other host has begun to rebuild this VM',
+		[failedOn(null), failedOn('n1'), failedOn('n2', 'vm2')],
+		[],
+		false,
+	],
+	['its source has died while Nova prepared a live migration', [], [migration('preparing')], true],
+	['a boot has ended its live migration', [], [migration('error')], true],
+	[
+		'its live migrations have ended cleanly, or have found no host',
+		[],
+		[migration('completed'), migration('failed'), migration('error', null)],
+		false,
+	],
+] as const)
+	test(`the bindings are ${isRead ? '' : 'not '}read if ${what}`, () =>
+		assert.equal(mayHaveMovedBindings(vm, evacuations, migrations), isRead));
 
 test('a narrow terminal breaks none of the commands', () => {
 	const text = strayBindingsText(vm, { ok: true, value: [{ kind: 'volume', id: 'v', hosts: [] }] });

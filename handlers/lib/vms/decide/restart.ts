@@ -57,7 +57,7 @@ export interface VmCase {
 	readonly isFenced: boolean;
 	/** Another host has just died, and Nova would still send VMs to it. */
 	readonly hasDeadDestination?: boolean;
-	/** A failed evacuation has left a port or a volume on another host, or that cannot be read. */
+	/** A move that broke off has left ports or volumes to be repaired, or may have (`restart/stray-bindings.ts`). */
 	readonly mayHaveStrayBindings?: boolean;
 }
 
@@ -180,6 +180,7 @@ function decideEvacuation({
 	isWanted,
 	isFenced,
 	hasDeadDestination,
+	mayHaveStrayBindings,
 }: VmCase): Decision {
 	if (masakari === 'not-notified') return leave('not-notified');
 	if (masakari === 'working') return leave('masakari-works');
@@ -189,6 +190,7 @@ function decideEvacuation({
 	if (!isFenced) return leave('unfenced');
 	if (hasDeadDestination) return leave('dead-destination');
 	if (vm && isInMigration(vm)) return leave('migrating');
+	if (mayHaveStrayBindings) return leave('stray-bindings');
 	return vm?.status === 'VERIFY_RESIZE' ? leave('needs-reset') : { kind: 'evacuate' };
 }
 

@@ -5,7 +5,7 @@
  * after Masakari's retry has reset the VM, Nova records the evacuation as `failed`, and the guest
  * goes on running. Nova never stops such a stray guest. So each destination that an evacuation of
  * this outage has named may have one, until that host is proven off or an operator has looked. Only
- * an evacuation that found no destination, or was refused there (`refusals.ts`), cannot have left a guest.
+ * an evacuation that found no destination, or ended there early (`refusals.ts`), cannot have left a guest.
  * The VM's old host is suspect too, once it has replayed a request (`old-requests.ts`).
  */
 

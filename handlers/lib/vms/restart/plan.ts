@@ -7,7 +7,7 @@ import type { EpochMs, UptimeSeconds } from '../../base/time.ts';
 import type { Context } from '../../context.ts';
 import { deadDestinations } from '../../decide/gates/destinations.ts';
 import type { Nova } from '../../io/openstack/nova-client.ts';
-import type { MarkedVm } from '../../model/migration.ts';
+import { isHarmful, type MarkedVm } from '../../model/migration.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { mapWithLimit } from '../../model/selection.ts';
 import type { StrayGuest } from '../../model/vm-list.ts';
@@ -20,11 +20,17 @@ import {
 	examineVm,
 	type MasakariProgress,
 	type Surroundings,
+	type VmCase,
 } from '../decide/restart.ts';
 import { type FencingProof, isProven, readFencingProof } from './fencing-proof.ts';
 import type { MasakariWork } from './masakari-work.ts';
 import { readMasakariState, readNewestLock } from './read-masakari.ts';
-import { type ReadBindings, readStrayBindings, type StrayBindings } from './stray-bindings.ts';
+import {
+	mayHaveMovedBindings,
+	type ReadBindings,
+	readStrayBindings,
+	type StrayBindings,
+} from './stray-bindings.ts';
 
 export type RestartContext = Context & {
 	readonly config: Pick<Config, 'vmDisks'> & Partial<Pick<Config, 'capacity'>>;
@@ -76,6 +82,32 @@ const isWantedByMasakari = (vm: Vm | undefined, context: RestartContext): boolea
 
 const maxBindingReadsAtOnce = 5;
 
+/** Reads the bindings of those VMs whose next step may depend on them, and returns each one's stray bindings. */
+async function readStrayBindingsOf(
+	cases: readonly { readonly vmCase: VmCase; readonly step: Omit<Step, 'decision'> }[],
+	{ list, reading }: HostVms,
+	{ nova }: RestartContext,
+): Promise<(StrayBindings | null)[]> {
+	const { readBindings } = nova;
+	if (!readBindings) return [];
+	const records = await nova.readMigrations({ host: list.name });
+	const migrations = records.ok ? records.value : [];
+	return mapWithLimit(cases, maxBindingReadsAtOnce, async ({ vmCase, step }) => {
+		const vm = { id: step.vm.id, host: step.inNova?.host ?? step.vm.on ?? list.name };
+		// An operator repairs a marked VM. One that is stuck is then started, and the others come back here.
+		if (step.marked)
+			return readStrayBindings(
+				vm,
+				isHarmful(step.marked.mark) ? 'evacuate' : 'start',
+				readBindings,
+			);
+		const { kind } = decideRestart({ ...vmCase, isFenced: true });
+		const mayMatter =
+			kind !== 'leave' && mayHaveMovedBindings(vm, reading?.evacuations ?? [], migrations);
+		return mayMatter ? readStrayBindings(vm, kind, readBindings) : null;
+	});
+}
+
 /** Decides on these VMs of one host. The proof is read last, so that it is fresh when they are moved. */
 export async function planHost(
 	of: HostVms,
@@ -83,8 +115,7 @@ export async function planHost(
 	surroundings: Surroundings,
 	context: RestartContext,
 ): Promise<HostPlan> {
-	const [{ facts, list, reading }, { world }] = [of, surroundings];
-	const evacuations = reading?.evacuations ?? [];
+	const [{ facts, list }, { world }] = [of, surroundings];
 	const lockedAt = await readNewestLock(of, world, context);
 	const { progress: masakari, work } = await readMasakariState(of, lockedAt, world, context);
 	const services = { ok: true, byHost: surroundings.services } as const;
@@ -98,16 +129,11 @@ export async function planHost(
 			masakari,
 			hasDeadDestination,
 			isWanted: isWantedByMasakari(details.inNova, context),
+			isFenced: false,
 		};
 		return { vmCase, step: { ...one, ...details } };
 	});
-	// An evacuation binds ports and volumes anew, so only a start depends on them.
-	const strays = await mapWithLimit(cases, maxBindingReadsAtOnce, async ({ vmCase, step }) => {
-		const { readBindings } = context.nova;
-		if (!readBindings || decideRestart({ ...vmCase, isFenced: true }).kind !== 'start') return null;
-		const { id, on: host = list.name } = step.vm;
-		return await readStrayBindings({ id, host }, evacuations, readBindings);
-	});
+	const strays = await readStrayBindingsOf(cases, of, context);
 	const stepsIf = ({ isFenced }: { readonly isFenced: boolean }): Step[] =>
 		cases.map(({ vmCase, step }, i) => ({
 			...step,

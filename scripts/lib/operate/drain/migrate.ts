@@ -3,6 +3,7 @@
  * aborts or forces a migration, and never resets a VM.
  */
 
+import { answerYes, resetCommand } from '#checks/messages/rebuilds.ts';
 import { HostmonitorError, InputError } from '#core/base/errors.ts';
 import type { Nova } from '#core/io/openstack/nova-client.ts';
 import { fixes } from '#core/messages/text.ts';
@@ -103,16 +104,14 @@ async function readFailureReason(id: string, nova: Nova): Promise<string | undef
 
 function unsafeError(vm: Vm, source: Source, record: Migration | undefined): InputError {
 	const other = printable(record?.to ?? 'its destination');
+	// From 32.2 to 34.1, Nova sets `ERROR` also after it has rolled a migration back (bug 2174972).
+	const repair =
+		vm.status === 'ERROR' && vm.host === source.name
+			? `Only if it runs on ${source.name} alone, run \`${resetCommand(vm.id, 'active')}\`, ${answerYes}, and then this command again. `
+			: '';
 	return new InputError(
-		`The migration of ${vmText(vm)} has not ended cleanly: ${stateText(vm)}. Its guest may run on ${source.name} or on ${other}. Look for it on both with \`virsh list --uuid\` before you do anything to this VM. For the state of the host, run: ${fixes.explain({ name: source.host })}`,
+		`The migration of ${vmText(vm)} has not ended cleanly: ${stateText(vm)}. Its guest may run on ${source.name} or on ${other}. Look for it on both with \`virsh list --uuid\` before you do anything to this VM. ${repair}For the state of the host, run: ${fixes.explain({ name: source.host })}`,
 	);
-}
-
-function waitingText(vm: Vm, record: Migration | undefined, seconds: number): string {
-	const abort =
-		record &&
-		`. To abort that, run: openstack --os-compute-api-version 2.65 server migration abort ${vm.id} ${record.id}`;
-	return `${vmText(vm)} has been migrating for ${Math.round(seconds / 60)} min${abort ?? ''}`;
 }
 
 /** Throws if the source has failed, because its migration would then never end. An election in Consul is waited out. */
@@ -167,7 +166,7 @@ async function follow(
 		}
 		if (now - last.progress >= progressSeconds) {
 			last.progress = now;
-			print(waitingText(vm, record, now - start));
+			print(`${vmText(vm)} has been migrating for ${Math.round((now - start) / 60)} min`);
 		}
 	}
 }

@@ -1,13 +1,19 @@
-/**
- * Prints the commands that repair a VM whose ports or volumes a failed evacuation has left on
- * another host.
- */
+/** Prints the commands that repair the ports and volumes of a VM whose move has broken off. */
 
-import type { Binding, PlacedVm, StrayBindings } from '#core/vms/restart/stray-bindings.ts';
+import {
+	type Binding,
+	isUnusedAttachment,
+	type PlacedVm,
+	type StrayBindings,
+} from '#core/vms/restart/stray-bindings.ts';
 import { printable } from '../vms/vm-texts.ts';
 
 /** It starts a VM in `ERROR` as well as one that is stopped. */
 const startCommand = (id: string) => `openstack server reboot --hard ${id}`;
+
+/** Cinder refuses this for an attachment that Nova uses. */
+const deleteCommand = ({ id }: Binding) =>
+	`openstack --os-volume-api-version 3.27 volume attachment delete ${id}`;
 
 /**
  * `refresh` first disconnects the volume on the VM's host, but with the LUN number that it had on the
@@ -47,21 +53,35 @@ function repairLines(vm: PlacedVm, stray: readonly Binding[]): string[] {
 	const plainPorts = stray.filter(({ kind, hasPciAddress }) => kind === 'port' && !hasPciAddress);
 	const volumes = stray.filter(({ kind }) => kind === 'volume');
 	return [
+		...stray.filter(isUnusedAttachment).map(deleteCommand),
 		...plainPorts.map(({ id }) => `openstack port set --host ${printable(vm.host)} ${id}`),
 		...volumeRepair(vm, volumes),
 		...(pciPorts.length > 0 ? pciPortRepair(vm, pciPorts) : [startCommand(vm.id)]),
 	];
 }
 
-export function strayBindingsText(vm: PlacedVm, stray: StrayBindings): string {
+const placeText = (binding: Binding): string =>
+	`${isUnusedAttachment(binding) ? 'an unused attachment' : `a ${binding.kind}`} on ${printable(binding.hosts[0] ?? 'no host')}`;
+
+/** The step before an evacuation. It is a whole sentence. */
+export function deleteAttachmentsText(stray: StrayBindings | undefined): string {
+	const unused = stray?.ok ? stray.value.filter(isUnusedAttachment) : [];
+	if (unused.length === 0) return '';
+	return `Delete the attachments that Nova no longer uses: \`${unused.map(deleteCommand).join(' && ')}\`.`;
+}
+
+/** The repair of a VM that is to be started. `firstCommands` come before its own. */
+export function strayBindingsText(
+	vm: PlacedVm,
+	stray: StrayBindings,
+	firstCommands: readonly string[] = [],
+): string {
 	if (!stray.ok)
-		return `a failed evacuation may have left its ports and volumes on another host, and they cannot be read (${printable(stray.error)}). Try again. Only if you have seen that all are on ${printable(vm.host)}, and that no port has another host's PCI address, run: ${startCommand(vm.id)}`;
-	const places = stray.value.map(
-		({ kind, hosts }) => `a ${kind} on ${printable(hosts[0] ?? 'no host')}`,
-	);
+		return `a failed move may have left its ports and volumes on another host, and they cannot be read (${printable(stray.error)}). Try again. Only if you have seen that all are on ${printable(vm.host)}, and that no port has another host's PCI address, run: ${[...firstCommands, startCommand(vm.id)].join(' && ')}`;
 	const canBeStarted = !stray.value.some(({ hasPciAddress }) => hasPciAddress);
 	return [
-		`a failed evacuation has left ${[...new Set(places)].join(' and ')}. ${canBeStarted ? 'To repair and start it, run' : 'To repair it'}:`,
+		`a failed move has left ${[...new Set(stray.value.map(placeText))].join(' and ')}. ${canBeStarted ? 'To repair and start it, run' : 'To repair it'}:`,
+		...firstCommands,
 		...repairLines(vm, stray.value),
 	].join('\n    ');
 }

@@ -1,12 +1,18 @@
 /** Shows the plan of `restart-vms`, and why it leaves a VM down. */
 
 import { interruptedStepText, markedVmStep } from '#checks/messages/migrations.ts';
-import { evacuateCommand, hangingRebuildTexts, resetCommand } from '#checks/messages/rebuilds.ts';
+import {
+	answerYes,
+	evacuateCommand,
+	hangingRebuildTexts,
+	resetCommand,
+} from '#checks/messages/rebuilds.ts';
 import { retryQueueOf } from '#checks/report/findings/recovery/retry-queue.ts';
 import { waitOfRebuild } from '#checks/report/findings/vms/auto-evacuation.ts';
 import { destinationsOf, openEvacuationsOf } from '#core/decide/incident/evacuations.ts';
 import type { NovaFailure } from '#core/io/openstack/nova-result.ts';
 import { capitalize, countText, fixes, vmFaultText } from '#core/messages/text.ts';
+import { isHarmful } from '#core/model/migration.ts';
 import { timersMs } from '#core/model/timers.ts';
 import { mayHaveLocalDisk } from '#core/model/vm-condition.ts';
 import type { Obstacle } from '#core/vms/decide/restart.ts';
@@ -22,10 +28,10 @@ import {
 	strayGuestStep,
 	type VmNamer,
 } from '../vms/vm-texts.ts';
-import { strayBindingsText } from './repair-texts.ts';
+import { deleteAttachmentsText, strayBindingsText } from './repair-texts.ts';
 
 const resetText = (id: string): string =>
-	`run \`${resetCommand(id)}\`, and then this command again.`;
+	`run \`${resetCommand(id)}\`, ${answerYes}, and then this command again.`;
 const minutesText = (ms: number) => `${Math.max(1, Math.ceil(ms / 60_000))} min`;
 
 function movingText(
@@ -75,6 +81,28 @@ function masakariText({ of, work, world }: HostPlan): string {
 		: `its notification has ended, but the engine may still be at work, as it is after the notification has expired. Try again in ${left}.`;
 }
 
+function markedText({ vm, inNova, marked, strayBindings }: Step, { of, world }: HostPlan): string {
+	if (!marked) return '';
+	const { mark, source } = marked;
+	const placed = { id: vm.id, host: inNova?.host ?? source };
+	const bindingsRepair = isHarmful(mark)
+		? deleteAttachmentsText(strayBindings)
+		: strayBindings && strayBindingsText(placed, strayBindings, [resetCommand(vm.id, 'active')]);
+	const step = markedVmStep(mark, source, {
+		isBack: of.list.back_at !== undefined,
+		hasSharedDisks: world.settings.hasSharedDisks,
+		bindingsRepair: bindingsRepair ?? '',
+	});
+	return `the failure of ${source} has interrupted its ${interruptedStepText(mark, source)}. ${step}`;
+}
+
+function bindingsText({ vm: { id, on }, strayBindings }: Step, { of }: HostPlan): string {
+	if (!strayBindings) return '';
+	return on || of.facts.verdict === 'none'
+		? strayBindingsText({ id, host: on ?? of.list.name }, strayBindings)
+		: `Cinder fails each evacuation, because a live migration has left a second attachment. ${deleteAttachmentsText(strayBindings)} Then run this command again.`;
+}
+
 /** Why a VM is left down, and what to do about it. */
 function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 	const { of, proof, masakari } = plan;
@@ -97,11 +125,9 @@ function obstacleText(obstacle: Obstacle, step: Step, plan: HostPlan): string {
 		'stray-guest': step.strayGuest
 			? `an evacuation may have left a guest of it behind. ${strayGuestStep(step.strayGuest.guest, step.strayGuest.source)}, and this command again.`
 			: '',
-		marked: step.marked
-			? `the failure of ${step.marked.source} has interrupted its ${interruptedStepText(step.marked.mark, step.marked.source)}. ${markedVmStep(step.marked.mark, step.marked.source, { isBack: of.list.back_at !== undefined, hasSharedDisks: plan.world.settings.hasSharedDisks })}`
-			: '',
+		marked: markedText(step, plan),
 		'old-copy': `it may still run on ${step.oldCopyOn}, which is up and has not removed the duplicate. To see what to do, run: ${fixes.explain({ name: step.oldCopyOn ?? name })}`,
-		'stray-bindings': step.strayBindings ? strayBindingsText({ id, host }, step.strayBindings) : '',
+		'stray-bindings': bindingsText(step, plan),
 		'out-of-service': isRecoveryOpen
 			? `${host} has booted, but cannot return to service before Masakari's recovery has ended. Power it off, and run this command again.`
 			: `${host} is blocked in Ceph, or was forced down in Nova. First run \`${fixes.return({ name: host })}\`, and then this command again.`,

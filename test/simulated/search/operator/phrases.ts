@@ -216,6 +216,12 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/add the section rabbitmq/, () => {}],
 	[/wait\. If that stalls, let only one masakari-engine retry/, waitFor(300, declareOneEngine)],
 	[/unless Nova has the VM on (n\d\d(?:, n\d\d)*), remove any guest/, destroyStrayGuests],
+	[
+		/delete any attachment that `hostmonitor restart-vms (n\d\d) --dry-run` names/,
+		deleteNamedAttachments,
+	],
+	[/(openstack \S+ 3\.27 volume attachment delete \w+)/, runOnVms],
+	[/^ *(openstack server (?:set --state active|reboot --hard) \w+)$/, runOnVms],
 	[/wait while Nova goes on/, waitWhileNovaMoves],
 	[/restart nova-compute on (n\d\d)/, ({ world }, host = '') => restartCompute(world, host)],
 	[
@@ -234,7 +240,10 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 		/run: (openstack server set --state \w+ \w+ && openstack (?:server reboot --hard|\S+ 2\.14 server evacuate) \w+)/,
 		runOnVms,
 	],
-	[/if the VM works, run: openstack server set --state active/, resetWorkingVms],
+	[
+		/if the VM works, answering y if asked, run: openstack server set --state active/,
+		resetWorkingVms,
+	],
 	[/if the work is done, run: hostmonitor resume/, repairs('pause')],
 	[/if the work is done, run: hostmonitor maintenance --clear/, endMaintenance],
 	[
@@ -295,6 +304,13 @@ function runOnVms({ world, text }: Task, commands = '') {
 			.replaceAll(' ID', ` ${id}`)
 			.split(' && ')
 			.every((line) => runOpenstack(world.nova, line.trim().replace('openstack ', '')));
+}
+
+/** Takes nothing else from that output, as the page says. */
+async function deleteNamedAttachments(task: Task, host = '') {
+	const { text } = await task.world.commandWithOutput(['restart-vms', host, '--dry-run']);
+	for (const [command] of text.matchAll(/openstack \S+ 3\.27 volume attachment delete \w+/g))
+		runOnVms(task, command);
 }
 
 /** The simulated Masakari has only one engine anyway. */

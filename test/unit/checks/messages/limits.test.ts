@@ -76,6 +76,16 @@ test('no message has brackets inside brackets', () => {
 	);
 });
 
+test('each message with a reset says how to answer the question of the client', () => {
+	const texts = everyFinding.flatMap(({ text, details = '' }) => [text, details]);
+	const resets = texts.filter((text) => text.includes('server set --state'));
+	assert.ok(resets.length > 0);
+	assert.deepEqual(
+		resets.filter((text) => !text.includes('answering y')),
+		[],
+	);
+});
+
 test('with shared disks, no finding warns of the loss of local disks', () => {
 	const warning = everyFinding
 		.map(({ code, level, why }) => finding(code, level, why, { hasSharedDisks: true }))

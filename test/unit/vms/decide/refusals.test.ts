@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ActionEvent } from '#core/model/openstack.ts';
+import { parseActionEvents } from '#core/schema/answers/nova-answers.ts';
 import { requestsOf, withReason } from '#core/vms/decide/refusals.ts';
 import { now } from '#test/support/memory/world.ts';
 
@@ -51,6 +52,47 @@ for (const [what, events, verdict, ageMs = 0] of rows)
 	test(`a failed record is ${verdict} if ${what}`, () => {
 		const { isHarmless, status } = withReason(record, events, now + ageMs);
 		assert.equal(isHarmless ? 'refused' : status === 'failed' ? 'suspect' : 'under way', verdict);
+	});
+
+/** An event as Nova 34 shows it, with these functions in its traceback. */
+function failedIn(...functions: string[]): ActionEvent[] {
+	const frames = ['rebuild_instance', '_do_rebuild_instance', ...functions].map(
+		(name) =>
+			`  File "/usr/lib/nova/compute/manager.py", line 4007, in ${name}\n    self._prep_block_device(\n`,
+	);
+	const raw = {
+		event: 'compute_rebuild_instance',
+		host: 'n2',
+		result: 'Error',
+		details: 'any',
+		traceback: frames.join(''),
+	};
+	return parseActionEvents({ instanceAction: { events: [raw] } }, 'the action');
+}
+
+for (const [what, events, isHarmless] of [
+	[
+		'Cinder has refused an attachment',
+		failedIn('_rebuild_default_impl', '_prep_block_device'),
+		true,
+	],
+	[
+		'Cinder has not removed the old attachment',
+		failedIn('detach_block_devices', '_detach_volume'),
+		true,
+	],
+	['Neutron has not bound a port', failedIn('setup_instance_network_on_host'), true],
+	['the driver has failed', failedIn('_rebuild_default_impl', 'spawn'), undefined],
+	['the destination has a guest already', failedIn('_check_instance_exists'), undefined],
+	[
+		'another attempt on that host came further',
+		[...failedIn('_prep_block_device'), conflict],
+		undefined,
+	],
+] as const)
+	test(`a failed record ${isHarmless ? 'has left no guest' : 'is suspect'}, and has moved ports and volumes, if ${what}`, () => {
+		const explained = withReason(record, events, now);
+		assert.deepEqual([explained.isHarmless, explained.isRefused], [isHarmless, undefined]);
 	});
 
 test('only the evacuations from the time of a record can explain it', () => {
