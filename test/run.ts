@@ -23,7 +23,7 @@ import { type ChosenSuite, setups } from './support/suites/suite.ts';
 /** Each of these variables makes a suite test less, or something else, than its row says. */
 const variations = [
 	...['QUICK', 'SHARD', 'GUEST_TESTS', 'OPENSTACK_TESTS', 'LAB', 'KEEP', 'MUTANT', 'REPLAY'],
-	...['SEED', 'GUEST_SEED', 'STORIES', 'SCHEDULES', 'RUNS', 'MASAKARI', 'ENGINES', 'PATIENCE'],
+	...['SEED', 'GUEST_SEED', 'STORIES', 'SCHEDULES', 'RUNS', 'OPENSTACK', 'ENGINES', 'PATIENCE'],
 	'CONSUL_BIN',
 ].filter((name) => process.env[name]);
 

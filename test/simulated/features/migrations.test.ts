@@ -29,7 +29,9 @@ describe('a host that dies during a migration', () =>
 	testMigrations(openLab, (title, story) => void test(title, story)));
 
 const open = (place: 'host' | 's1', setup: Partial<LabSetup> = {}) =>
-	withVmOn(place, openLab('n1', { ...migrationSetup, ...setup }));
+	withVmOn(place, openLab('n1', { ...migrationSetup, hasSharedDisks: true, ...setup }), {
+		bootsFromImage: true,
+	});
 
 const wait = ({ cloud: { time } }: SimulatedLab, seconds: number) =>
 	time.runUntil(time.seconds + seconds);

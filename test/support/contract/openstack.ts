@@ -11,7 +11,7 @@ import { cacheTokenInMasakari, createContractTokens } from '#test/system/opensta
 import { eventually } from '../eventually.ts';
 import type { OpenStack } from '../openstack/openstack.ts';
 import { textAt } from '../openstack/real-keystone.ts';
-import { masakariRelease } from '../openstack/real-masakari.ts';
+import { masakariRelease } from '../openstack/release.ts';
 import type { Service } from '../openstack/service.ts';
 import type { BeginOutage, ContractServer } from './contract.ts';
 

@@ -233,7 +233,11 @@ export async function startLab(initialMonitoring: Monitoring): Promise<Lab> {
 			configured = { monitoring, masakariWaitSeconds };
 		},
 		bootGuest: async ({ name }) => {
-			const guest = followGuest({ id: await nova.bootVm(`on-${name}`, name) }, stateDirs, ceph);
+			const guest = followGuest(
+				{ id: await nova.bootVm(`on-${name}`, name, nova.localDisk) },
+				stateDirs,
+				ceph,
+			);
 			followers.push(guest);
 			await guest.untilWrite(`a first write on ${name}`, isStored);
 			return guest;

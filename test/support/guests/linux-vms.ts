@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import type { OpenStack } from '../openstack/openstack.ts';
-import { listAt, textAt } from '../openstack/real-keystone.ts';
+import { textAt } from '../openstack/real-keystone.ts';
 import { type Nova, uploadImage } from '../openstack/with-consul.ts';
 import { createVolume, startCinder } from './cinder.ts';
 import type { ComputeHost } from './compute-host.ts';
@@ -21,16 +21,6 @@ async function buildImage({ site }: OpenStack): Promise<Uint8Array> {
 	return readFileSync(image);
 }
 
-/** Only with that role may Nova move a port, or delete a volume's attachment. */
-async function grantServiceRole({ rest, authUrl }: OpenStack, user: string): Promise<void> {
-	const pathOf = async (kind: string, name: string) => {
-		const [found] = listAt(await rest('GET', `${authUrl}/${kind}?name=${name}`), kind);
-		return `${kind}/${textAt(found, 'id')}`;
-	};
-	const paths = [pathOf('projects', 'service'), pathOf('users', user), pathOf('roles', 'service')];
-	await rest('PUT', [authUrl, ...(await Promise.all(paths))].join('/'));
-}
-
 /** Starts Cinder and Neutron's agents. `boot` boots such a VM on a host. */
 export async function prepareLinuxVms(
 	openstack: OpenStack,
@@ -39,7 +29,6 @@ export async function prepareLinuxVms(
 	tenantSwitch: string,
 ) {
 	const imageId = await uploadImage(openstack, 'linux', await buildImage(openstack));
-	for (const user of ['nova', 'neutron']) await grantServiceRole(openstack, user);
 	const [cinder] = await Promise.all([startCinder(openstack), enablePortBinding(openstack)]);
 	for (const host of hosts) await host.addSwitch();
 	const createPort = await createNetwork(openstack, tenantSwitch);

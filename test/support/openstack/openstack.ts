@@ -1,6 +1,6 @@
 /**
- * Starts real OpenStack services from Debian's packages on one loopback address, without changing
- * anything below /etc.
+ * Starts the real OpenStack services of one release (`release.ts`) on one loopback address, without
+ * changing anything below /etc.
  */
 
 import { atExit, killMarked } from '../processes.ts';
@@ -14,6 +14,13 @@ import {
 	type Ini,
 	runSql,
 } from './backends.ts';
+import {
+	cinderCatalogEntry,
+	cinderUrlOf,
+	createCinderServices,
+	prepareCinder,
+	untilCinderHasPool,
+} from './real-cinder.ts';
 import {
 	type AdminRequest,
 	bootstrapKeystone,
@@ -61,7 +68,7 @@ interface OpenStackOptions {
 	readonly hostFailureOptions?: Ini[string];
 	/** For each engine beside the first, the options in which it differs. */
 	readonly furtherEngines?: readonly Ini[string][];
-	/** Default: this machine's own packages, on a loopback address. */
+	/** Default: this machine's own packages, on a loopback address. Another installation gets no Cinder. */
 	readonly installation?: Installation;
 }
 
@@ -75,6 +82,7 @@ type ServiceName =
 	| 'placement'
 	| 'glance-api'
 	| 'neutron-server'
+	| `cinder-${'api' | 'scheduler' | 'volume'}`
 	| 'nova-api'
 	| 'nova-conductor'
 	| 'nova-scheduler'
@@ -92,6 +100,8 @@ export interface OpenStack {
 	readonly masakariUrl: string;
 	/** Ends in `/v2.1`. */
 	readonly novaUrl: string;
+	/** Ends in `/v3`. */
+	readonly cinderUrl: string;
 	readonly glanceUrl: string;
 	readonly placementUrl: string;
 	/**
@@ -149,6 +159,7 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 		authUrl: authOptions(site, 'admin').auth_url,
 		masakariUrl: `${site.url('masakari')}/v1`,
 		novaUrl: `${site.url('nova')}/v2.1`,
+		cinderUrl: cinderUrlOf(site),
 		glanceUrl: site.url('glance'),
 		placementUrl: site.url('placement'),
 		cloudsFile,
@@ -189,6 +200,7 @@ async function startServices(
 	options: OpenStackOptions,
 ): Promise<string> {
 	const { computes, segments = [], masakariWaitSeconds = 10 } = options;
+	const hasCinder = options.installation === undefined;
 	const novaOptions = {
 		...(!options.hasDefaultNovaTimeouts && shortNovaTimeouts),
 		...options.novaOptions,
@@ -209,7 +221,7 @@ async function startServices(
 	const startKeystone = async () => {
 		await bootstrapKeystone(site);
 		await start('keystone', createKeystone(site));
-		await createUsersAndCatalog(site, rest);
+		await createUsersAndCatalog(site, rest, hasCinder ? [cinderCatalogEntry(site)] : []);
 	};
 	const startMasakari = async (brokerUp: Promise<void>) => {
 		await createMasakariTables(site);
@@ -223,18 +235,24 @@ async function startServices(
 	};
 	const setUpDatabaseAndServices = async (brokerUp: Promise<void>) => {
 		await settleAll([startDatabase(), prepareKeystone(site)]);
-		await settleAll([startKeystone(), startMasakari(brokerUp), prepareNova(site, novaOptions)]);
+		await settleAll([
+			startKeystone(),
+			startMasakari(brokerUp),
+			prepareNova(site, novaOptions),
+			...(hasCinder ? [prepareCinder(site)] : []),
+		]);
 	};
 	prepareMasakari(site, masakariWaitSeconds, options.masakariOptions, options.hostFailureOptions);
 	const brokerUp = startBroker();
 	await settleAll([brokerUp, setUpDatabaseAndServices(brokerUp)]);
 
-	const novaServices = Object.entries(createNovaServices(site));
-	await settleAll(novaServices.map(([name, service]) => start(name, service)));
+	const remaining = { ...createNovaServices(site), ...(hasCinder && createCinderServices(site)) };
+	await settleAll(Object.entries(remaining).map(([name, service]) => start(name, service)));
 	await settleAll(
 		computes.map((host) => start(`nova-compute-${host}`, createComputeService(site, host))),
 	);
 	await untilComputesUp(site, rest, computes);
+	if (hasCinder) await untilCinderHasPool(site, rest);
 	const named = segments.flatMap(hostNamesOf);
 	await addDeadComputes(
 		site,

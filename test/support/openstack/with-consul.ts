@@ -8,6 +8,7 @@ import { type Cloud, type CloudOptions, startCloud } from '../consul/cloud.ts';
 import { eventually } from '../eventually.ts';
 import type { SegmentSpec } from '../stand-in/masakari/state.ts';
 import { type OpenStack, startOpenStack } from './openstack.ts';
+import { bootFromVolume } from './real-cinder.ts';
 import { listAt, textAt } from './real-keystone.ts';
 
 /** OpenStack and Consul. A host is killed and started in both at once. */
@@ -128,7 +129,12 @@ export interface Vm {
 export interface Nova {
 	/** The id of the only image. */
 	readonly imageId: string;
-	/** Boots a VM on a host. Returns its id once it is ACTIVE. `fields` go into Nova's request. */
+	/** The fields of a request for a VM that boots from that image, and so has a local disk. */
+	readonly localDisk: object;
+	/**
+	 * Boots a VM on a host, and returns its id once it is ACTIVE. `fields` go into Nova's request, and must
+	 * say what it boots from. By default that is a new volume.
+	 */
 	bootVm(name: string, host: string, fields?: object): Promise<string>;
 	readVm(id: string): Promise<Vm>;
 	/** Waits until the VM meets the condition, and returns it. */
@@ -183,12 +189,12 @@ export async function openNova(
 		listAt(await rest('GET', `${url}/os-services?binary=nova-compute&host=${host}`), 'services');
 	const nova: Nova = {
 		imageId,
+		localDisk: { imageRef: imageId },
 		readVm,
-		bootVm: async (name, host, fields) => {
+		bootVm: async (name, host, fields = bootFromVolume(imageId)) => {
 			const server = {
 				name,
 				host,
-				imageRef: imageId,
 				flavorRef: flavor.id,
 				networks: 'none',
 				...fields,

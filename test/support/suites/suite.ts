@@ -30,7 +30,7 @@ export const setups = {
 	namespaces: 'sh test/support/bin/partition true',
 	openstack: 'sh test/support/bin/openstack true',
 	guests: 'bash test/support/setup/guests',
-	masakari22: 'MASAKARI=22 sh test/support/bin/openstack true',
+	zed: 'OPENSTACK=zed sh test/support/bin/openstack true',
 	newConsul: 'sh scripts/setup-consul 1.14.11 true',
 	actionlint: 'sh test/support/setup/actionlint',
 } as const;

@@ -1,20 +1,23 @@
-/** A patch run on the real Nova: three hosts are drained, rebooted and returned to service. */
+/** `drain` on the real Nova: a patch run of three hosts, and two drains that break off. */
 
 import assert from 'node:assert/strict';
+import { mkdirSync, rmSync } from 'node:fs';
 import { test } from 'node:test';
-import { untilState, withVms } from './full-host.ts';
+import { readText } from '#test/support/repository.ts';
+import { pagesOf, readGuests, untilAllClear, untilPage, untilState, withVms } from './full-host.ts';
 import type { LabSetup } from './lab.ts';
+import { runPrintedRepair, runStep } from './migrations.ts';
 import { openLab, type RealLab } from './real-lab.ts';
 
+const sources = ['n1', 'n2', 'n3'];
 const setup: LabSetup = {
-	sources: ['n1', 'n2', 'n3'],
+	sources: [...sources, 'n4', 'n5'],
 	spares: ['s1'],
 	masakariWaitSeconds: 1,
 	moveTimeoutSeconds: 90,
 	fencing: 'power-off',
 	migratesVms: true,
 };
-const { sources } = setup;
 
 /** Shuts the host down cleanly, so that its agents leave their clusters, and boots it. */
 async function reboot(lab: RealLab): Promise<void> {
@@ -33,8 +36,7 @@ test('three hosts are patched with drain and maintenance --clear, no VM moves tw
 		t.diagnostic(`hostmonitor ${argv.join(' ')}\n${result.text}`);
 		return result;
 	};
-	const readGuests = async (of = labs) =>
-		(await Promise.all(of.map((one) => one.readVms()))).flat().map(({ runsOn }) => runsOn.join());
+	const readAllGuests = async (of = labs) => (await Promise.all(of.map(readGuests))).flat();
 	const readMoves = () =>
 		lab.real.openstack.sql(
 			'nova',
@@ -50,7 +52,7 @@ test('three hosts are patched with drain and maintenance --clear, no VM moves tw
 
 	for (const one of labs) await one.setRoom(['s1']);
 	assert.ok((await run('drain', ...sources, '--reason', 'kernel update', '--yes')).ok);
-	assert.deepEqual((await readGuests()).sort(), ['', ...Array(8).fill('s1')]);
+	assert.deepEqual((await readAllGuests()).sort(), ['', ...Array(8).fill('s1')]);
 	assert.match((await run('hosts')).text, /^n2 .* 0 +disabled .*^s1 .* 8 +enabled /ms);
 
 	await Promise.all(labs.map(reboot));
@@ -62,9 +64,53 @@ test('three hosts are patched with drain and maintenance --clear, no VM moves tw
 	assert.deepEqual((await readMoves()).flat(), Array(8).fill('1'));
 
 	assert.ok((await run('maintenance', '--clear', 'n2', '--move-back')).ok);
-	assert.deepEqual(await readGuests(labs.slice(1, 2)), ['n2', 'n2', 'n2']);
+	assert.deepEqual(await readAllGuests(labs.slice(1, 2)), ['n2', 'n2', 'n2']);
 	assert.deepEqual(
 		lab.readAllEvents().filter(({ level }) => level !== 'info'),
 		[],
 	);
+});
+
+test('a VM that a rolled-back migration has left in ERROR is moved after the reset that drain prints', async () => {
+	const lab = await withVms(openLab('n4', setup));
+	const [{ site }, [{ id } = assert.fail()]] = [lab.real.openstack, await lab.readVms()];
+	const drain = () => lab.hostmonitor('drain', 'n4', '--reason', 'kernel update', '--yes');
+	await lab.setRoom(['s1']);
+	mkdirSync(site.path('state', 'failing-migrations'), { recursive: true });
+	const failure = site.write(`state/failing-migrations/${id}`, '');
+	const { ok, text } = await drain();
+	rmSync(failure);
+	assert.deepEqual([ok, await readGuests(lab)], [false, ['n4']]);
+	await runPrintedRepair(text, lab);
+	const again = await drain();
+	assert.ok(again.ok, `${text}\n${again.text}`);
+	assert.deepEqual([await readGuests(lab), await lab.readAttachments('db')], [['s1'], ['s1']]);
+});
+
+test('if the power is cut during a drain, one page gives each VM one guest and one attachment', async (t) => {
+	const lab = await withVms(openLab('n5', setup), 3);
+	const names = (await lab.readVms()).map(({ name }) => name);
+	await lab.setRoom(['s1']);
+	const holds = await Promise.all(names.map((name) => lab.holdStep(name, 'copy-memory')));
+	const draining = lab.hostmonitor('drain', 'n5', '--reason', 'kernel update', '--yes');
+	await lab.until('a migration', () => holds.some(({ isReached }) => isReached()));
+	await lab.crash();
+	assert.equal((await draining).ok, false);
+	const page = await untilPage(lab, 'held-by-migration');
+	t.diagnostic(`${page.text}\n${(await lab.run('restart-vms', ['--dry-run'])).text}`);
+	await runStep(page, lab);
+	await untilAllClear(lab);
+	assert.deepEqual([await readGuests(lab), pagesOf(lab)], [['s1', 's1', 's1'], [page]]);
+	for (const name of names) assert.deepEqual(await lab.readAttachments(name), ['s1']);
+
+	// The last step of "Remove a host" in docs/hosts.md.
+	const remove = () =>
+		lab.openstack(
+			'openstack compute service delete $(openstack compute service list --host n5 -f value -c ID)',
+		);
+	assert.match((await remove()).text, /in-progress migrations/);
+	const [update = assert.fail()] = /UPDATE migrations [^`]*/.exec(readText('docs/hosts.md')) ?? [];
+	await lab.real.openstack.sql('nova', update.replace('HOST', 'n5'));
+	const removal = await remove();
+	assert.ok(removal.ok, removal.text);
 });

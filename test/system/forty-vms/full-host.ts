@@ -1,7 +1,7 @@
 /** The VMs of a story's host, and what the stories ask about them. */
 
 import assert from 'node:assert/strict';
-import type { Lab, LabEvent, Project, Request } from './lab.ts';
+import type { Lab, LabEvent, Project, Request, VmOptions } from './lab.ts';
 
 /** By name, the VMs that are not simply running, with the request and the `vm_state` that make them so. */
 const specialVms: Readonly<Record<string, readonly [Request, string]>> = {
@@ -26,9 +26,13 @@ export const untilBooted = (lab: Lab, count: number) =>
 	);
 
 /** Boots `count` VMs called `db` on the host, and returns its lab. */
-export async function withVms<L extends Lab>(opening: Promise<L>, count = 1): Promise<L> {
+export async function withVms<L extends Lab>(
+	opening: Promise<L>,
+	count = 1,
+	options?: VmOptions,
+): Promise<L> {
 	const lab = await opening;
-	await lab.createVms('db', 'bank', count);
+	await lab.createVms('db', 'bank', count, options);
 	await untilBooted(lab, count);
 	return lab;
 }
@@ -43,7 +47,9 @@ export async function fillHost(lab: Lab): Promise<void> {
 	for (const [name, project] of Object.entries(plainVms)) {
 		const count = (await lab.readVms()).length;
 		const specials = name === 'db' ? Object.keys(specialVms) : [];
-		for (const special of specials) await lab.createVms(special, 'school', 1);
+		// The fake driver cannot rescue a VM that boots from a volume.
+		for (const special of specials)
+			await lab.createVms(special, 'school', 1, { bootsFromImage: special === 'is-rescued' });
 		await lab.createVms(name, project, 11);
 		await untilBooted(lab, count + specials.length + 11);
 	}

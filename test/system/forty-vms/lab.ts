@@ -32,8 +32,17 @@ export interface LabSetup {
 	readonly segments?: readonly SegmentSpec[];
 	/** `evacuate_all_instances = false`. Only the VMs called `unmarked` then lack `HA_Enabled`. */
 	readonly evacuatesOnlyMarked?: true;
-	/** VMs can be migrated step by step, and their disks are files on a shared store. */
+	/** VMs can be migrated step by step. The disk of one that boots from an image is a file on a shared store. */
 	readonly migratesVms?: true;
+	/** `vm_disks: shared` instead of the default. */
+	readonly hasSharedDisks?: true;
+}
+
+export interface VmOptions {
+	/** By default a VM boots from a new volume. */
+	readonly bootsFromImage?: boolean;
+	/** The id of a server group, which only the real lab has. */
+	readonly serverGroup?: string;
 }
 
 export const segmentWith = (host: string, { segments = [] }: LabSetup) =>
@@ -45,6 +54,7 @@ export const fortyVms: LabSetup = {
 	masakariWaitSeconds: 1,
 	moveTimeoutSeconds: 35,
 	fencing: 'none',
+	hasSharedDisks: true,
 };
 
 /** The grace period outlasts a quick boot, and Nova's `service_down_time`. */
@@ -52,12 +62,13 @@ export const settingsOf = ({
 	masakariWaitSeconds,
 	evacuatesVms,
 	evacuatesOnlyMarked,
+	hasSharedDisks,
 }: LabSetup) => ({
 	masakari: { cloud: 'monitor', wait: `${masakariWaitSeconds}s`, retrying_engines: 1 },
 	grace_period: '70s',
 	storm: { at_once: 100, per_hour: 100 },
 	[evacuatesVms ? 'evacuate_vms' : 'start_vms']: 'auto',
-	vm_disks: 'shared',
+	vm_disks: hasSharedDisks && 'shared',
 	...(evacuatesOnlyMarked && { room: { evacuate_all_instances: false } }),
 });
 
@@ -123,7 +134,7 @@ export interface Lab {
 	until<T>(what: string, find: () => T | NotFound | Promise<T | NotFound>): Promise<T>;
 
 	/** Begins to boot VMs. Several are called `NAME-1`, `NAME-2` and so on. */
-	createVms(name: string, project: Project, count: number): Promise<void>;
+	createVms(name: string, project: Project, count: number, options?: VmOptions): Promise<void>;
 	/** Resolves when Nova has accepted it. */
 	request(vm: string, request: Request): Promise<void>;
 	shutDownFromWithin(vm: string): Promise<void>;
@@ -134,6 +145,8 @@ export interface Lab {
 	hasCompleteDisk(vm: string): Promise<boolean>;
 	/** Puts the disk that a resize has renamed in its old place. */
 	restoreDisk(vm: string): Promise<void>;
+	/** The host of each attachment that Cinder has for the VM. */
+	readAttachments(vm: string): Promise<readonly string[]>;
 	readVms(): Promise<readonly LabVm[]>;
 	/** Oldest first. */
 	readEvacuations(): Promise<readonly LabEvacuation[]>;
@@ -176,6 +189,6 @@ export interface Lab {
 	): Promise<{ readonly ok: boolean; readonly text: string }>;
 	/** Runs any command as an administrator. */
 	hostmonitor(...argv: readonly string[]): ReturnType<Lab['run']>;
-	/** The same for OpenStack's own command. */
-	openstack(...argv: readonly string[]): ReturnType<Lab['run']>;
+	/** Runs a command of OpenStack as hostmonitor has printed it, and answers its questions with y. */
+	openstack(line: string): ReturnType<Lab['run']>;
 }

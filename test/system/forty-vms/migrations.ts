@@ -1,7 +1,7 @@
 /**
  * A host dies while Nova moves a VM to or from it. The same stories run on the real Nova and Masakari,
  * and on the simulator. In each an operator does what the page says, and the VM must end with exactly one
- * guest and a complete disk.
+ * guest, a complete disk, and one attachment of its volume.
  */
 
 import assert from 'node:assert/strict';
@@ -18,11 +18,11 @@ import {
 	untilStatus,
 	withVms,
 } from './full-host.ts';
-import type { Lab, LabEvent, LabSetup } from './lab.ts';
+import type { Lab, LabEvent, LabSetup, VmOptions } from './lab.ts';
 
 /** Each story's own host dies. `s1` is the other host of its migration, and `s2` takes evacuated VMs. */
 export const migrationSetup: LabSetup = {
-	sources: ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7', 'n8'],
+	sources: ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7', 'n8', 'n9'],
 	spares: ['s1', 's2'],
 	masakariWaitSeconds: 1,
 	moveTimeoutSeconds: 90,
@@ -34,8 +34,9 @@ export const migrationSetup: LabSetup = {
 export async function withVmOn<L extends Lab>(
 	place: 'host' | 's1',
 	opening: Promise<L>,
+	options?: VmOptions,
 ): Promise<L> {
-	const lab = await withVms(opening);
+	const lab = await withVms(opening, 1, options);
 	await lab.setRoom(['s1']);
 	if (place === 's1') {
 		await lab.migrate('db', 'live', 's1');
@@ -59,15 +60,26 @@ export async function crashIn(step: SimulatedStep, lab: Lab, begin: () => Promis
 export const untilSeenStopped = (lab: Lab) =>
 	lab.until('a stopped VM', async () => (await lab.readList())?.vms?.[0]?.state === 'stopped');
 
-/** Runs the commands with which a page's step ends, as they are printed. */
-async function runStep({ text }: LabEvent, lab: Lab): Promise<void> {
-	const [, commands = assert.fail(text)] = /.*run: (.*)$/.exec(text) ?? [];
-	for (const command of commands.split(' && ')) {
+/** Runs the commands of OpenStack that a command of hostmonitor has printed. */
+export async function runPrintedRepair(text: string, lab: Lab): Promise<void> {
+	for (const line of text.match(/(openstack|nova-manage) [^`&\n]*[^`&\n ]/g) ?? []) {
+		const result = await lab.openstack(line);
+		assert.ok(result.ok, `${line}: ${result.text}`);
+		if (line.includes('wait until it is SHUTOFF')) await untilState(lab, 'db', 'stopped');
+	}
+}
+
+/** Runs the commands of a page's step as they are printed, and the repairs that `restart-vms` prints. */
+export async function runStep({ text }: LabEvent, lab: Lab): Promise<void> {
+	const [, last = assert.fail(text)] = /.*run: (.*)$/.exec(text) ?? [];
+	const first = text.match(/hostmonitor restart-vms \S+ --dry-run(?=`)/g) ?? [];
+	for (const command of [...first, ...last.split(' && ')]) {
 		const [program, ...argv] = command.replace('"TEXT"', 'paged').split(' ');
 		const result = await (program === 'openstack'
-			? lab.openstack(...argv)
+			? lab.openstack(command)
 			: lab.hostmonitor(...argv));
-		assert.ok(result.ok, `${command}: ${result.text}`);
+		if (argv[0] === 'restart-vms') await runPrintedRepair(result.text, lab);
+		else assert.ok(result.ok, `${command}: ${result.text}`);
 	}
 }
 
@@ -88,17 +100,18 @@ async function assertStuck(lab: Lab, step: RegExp): Promise<LabEvent> {
 	assertNames(page.text, ['db', 's1']);
 	assert.deepEqual(await readGuests(lab), ['']);
 	assert.match((await lab.run('vms')).text, /\bdb\b.*interrupted/);
-	assert.match((await lab.run('restart-vms')).text, /leave db: .*openstack server set --state/);
+	assert.match((await lab.run('restart-vms')).text, /leave db: .*openstack server set --state/s);
 	return page;
 }
 
 const goodNewsOf = (lab: Lab) => lab.readEvents().filter(({ level }) => level === 'info');
 
 /** Waits for the all-clear that follows the last page. */
-async function assertRepaired(lab: Lab, host: string): Promise<void> {
+async function assertRepaired(lab: Lab, host: string, attachments = [host]): Promise<void> {
 	await untilGuests(lab, host);
 	await lab.until('the all-clear', () => lab.readEvents().at(-1)?.level === 'info');
 	assert.deepEqual([await readGuests(lab), await lab.hasCompleteDisk('db')], [[host], true]);
+	assert.deepEqual(await lab.readAttachments('db'), attachments);
 	assert.doesNotMatch((await lab.run('vms')).text, /\bdb\b/);
 }
 
@@ -114,8 +127,8 @@ export function testMigrations(
 	openLab: (host: string, setup: LabSetup) => Promise<Lab>,
 	test: (title: string, story: () => Promise<void>, isInGate?: true) => void,
 ): void {
-	const open = (host: string, place: 'host' | 's1') =>
-		withVmOn(place, openLab(host, migrationSetup));
+	const open = (host: string, place: 'host' | 's1', options?: VmOptions) =>
+		withVmOn(place, openLab(host, migrationSetup), options);
 	const resizeTo = async (host: string, lab: Lab) => {
 		await lab.migrate('db', 'cold', host);
 		await untilState(lab, 'db', 'resized');
@@ -154,14 +167,32 @@ export function testMigrations(
 		true,
 	);
 
+	test(
+		'if the source dies before it copies any memory, restart-vms names the attachment that fails the evacuation',
+		async () => {
+			const lab = await open('n9', 'host');
+			(await crashIn('pre-live', lab, () => lab.migrate('db', 'live', 's1')))();
+			await untilPage(lab, 'recovery-failed');
+			const { text } = await lab.until('the attachment', async () => {
+				const result = await lab.run('restart-vms');
+				return result.text.includes('attachment delete') && result;
+			});
+			await runPrintedRepair(text, lab);
+			await lab.until('restart-vms', async () => (await lab.run('restart-vms')).ok);
+			await assertRepaired(lab, 's2');
+			assert.ok(!pagesOf(lab).some(({ code }) => code === 'evacuated-twice'));
+		},
+		true,
+	);
+
 	test('a source that dies while it copies the disk is held until the disk is restored', async () => {
-		const lab = await open('n3', 'host');
+		const lab = await open('n3', 'host', { bootsFromImage: true });
 		await crashIn('copy-disk', lab, () => lab.migrate('db', 'cold', 's1'));
 		const page = await assertHeld(lab);
 		assert.match(page.text, /directory by \S+_resize/);
 		await lab.restoreDisk('db');
 		await runStep(page, lab);
-		await assertRepaired(lab, 's2');
+		await assertRepaired(lab, 's2', []);
 	});
 
 	test('a destination that dies during a revert is held until the source has taken the VM back', async () => {

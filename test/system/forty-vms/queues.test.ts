@@ -172,7 +172,9 @@ describe('after the death of a host', { concurrency: true }, () => {
 
 	test('a VM takes new room in the next round, although three VMs of its flavor can never move', async (t) => {
 		const lab = await openLab('n6', setup);
-		await lab.createVms('web', 'bank', 3, await createServerGroup(lab.real, 'affinity'));
+		await lab.createVms('web', 'bank', 3, {
+			serverGroup: await createServerGroup(lab.real, 'affinity'),
+		});
 		await lab.createVms('db', 'bank', 1);
 		await untilBooted(lab, 4);
 		await failUntilMasakariGivesUp(lab);

@@ -13,6 +13,7 @@ import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { buildNotification } from '#core/protocol/masakari.ts';
 import { eventually } from '#test/support/eventually.ts';
 import type { OpenStack } from '#test/support/openstack/openstack.ts';
+import { bootFromVolume } from '#test/support/openstack/real-cinder.ts';
 import { listAt, textAt } from '#test/support/openstack/real-keystone.ts';
 import {
 	fortyVms,
@@ -20,7 +21,6 @@ import {
 	type Lab,
 	type LabEvacuation,
 	type LabVm,
-	type Project,
 	type Request,
 	segmentWith,
 	timeoutSeconds,
@@ -148,7 +148,6 @@ async function runCommand(real: RealCloud, argv: readonly string[], interruptAt?
 /** What the simulator does not offer. */
 export interface RealLab extends Lab {
 	readonly real: RealCloud;
-	createVms(name: string, project: Project, count: number, serverGroup?: string): Promise<void>;
 	/** Boots this host, or a spare. */
 	start(spare?: string): Promise<void>;
 	/** Stops this host's nova-compute until the next boot. RabbitMQ goes on delivering to its connection. */
@@ -208,12 +207,12 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 				timeoutMs: timeoutSeconds * 1000,
 				everyMs: 3000,
 			}),
-		createVms: async (name, project, min_count, group) => {
+		createVms: async (name, project, min_count, { bootsFromImage, serverGroup: group } = {}) => {
 			const server = {
 				name,
 				min_count,
 				description: host,
-				imageRef: imageId,
+				...(bootsFromImage ? { imageRef: imageId } : bootFromVolume(imageId)),
 				flavorRef: host,
 				networks: 'none',
 				...(setup.evacuatesOnlyMarked &&

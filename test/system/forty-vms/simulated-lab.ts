@@ -92,12 +92,12 @@ export async function openLab(host: string, setup = fortyVms): Promise<Simulated
 		run: (name, options = [], interruptAt) => run([name, host, ...options], interruptAt),
 		hostmonitor: (...argv) => run(argv),
 		until: untilOn(cloud, timeoutSeconds),
-		createVms: async (name, project, count) => {
+		createVms: async (name, project, count, { bootsFromImage = false } = {}) => {
 			for (let i = 1; i <= count; i++)
 				Object.assign(nova.addVm(host), {
 					name: count > 1 ? `${name}-${i}` : name,
 					project,
-					hasDiskFile: !!setup.migratesVms,
+					hasDiskFile: bootsFromImage,
 					isHaEnabled: !!setup.evacuatesOnlyMarked && name !== 'unmarked',
 				});
 		},
@@ -126,7 +126,14 @@ export async function openLab(host: string, setup = fortyVms): Promise<Simulated
 		},
 		hasCompleteDisk: async (name) => !find(name).hasUnfinishedDisk,
 		restoreDisk: async (name) => void Object.assign(find(name), { hasUnfinishedDisk: false }),
-		openstack: async (...argv) => ({ ok: runOpenstack(nova, argv.join(' ')), text: '' }),
+		openstack: async (line) => ({
+			ok: runOpenstack(nova, line.replace('openstack ', '')),
+			text: '',
+		}),
+		readAttachments: async (name) => {
+			const { hasDiskFile, host, unusedAttachmentOn } = find(name);
+			return hasDiskFile ? [] : [host, unusedAttachmentOn ?? []].flat().sort();
+		},
 		shutDownFromWithin: async (name) => nova.stopVm(find(name), 'guest'),
 		readVms: async () =>
 			nova.vms

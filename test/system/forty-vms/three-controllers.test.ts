@@ -85,7 +85,7 @@ describe('with evacuate_vms: auto on three controllers', { concurrency: true }, 
 		const group = await createServerGroup(await openRealCloud(setup), 'anti-affinity');
 		const [first, second] = [await openLab('n4', setup), await openLab('n5', setup)];
 		for (const lab of [first, second]) {
-			await lab.createVms('db', 'bank', 1, group);
+			await lab.createVms('db', 'bank', 1, { serverGroup: group });
 			await untilBooted(lab, 1);
 		}
 		await Promise.all([first, second].map(failUntilMasakariGivesUp));

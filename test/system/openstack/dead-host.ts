@@ -1,6 +1,4 @@
-/**
- * The tests that run on every Masakari release: the evacuation of a dead host, and its forecast.
- */
+/** The evacuation of a dead host, and its forecast. */
 
 import './evacuation.test.ts';
 import './capacity.test.ts';

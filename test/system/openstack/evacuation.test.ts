@@ -9,6 +9,7 @@ import type { vmHistoryOf } from '#cli/operate/history/vms.ts';
 import { runCli } from '#test/support/clusters/holds.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { healthyPipelinePattern } from '#test/support/findings.ts';
+import { readAttachedHosts } from '#test/support/openstack/real-cinder.ts';
 import { computeHosts } from '#test/support/openstack/with-consul.ts';
 import { isActiveElsewhere, type OpenStackTestbed, openTestbed } from './testbed.ts';
 
@@ -30,10 +31,11 @@ test('one notification evacuates the VMs of a dead host, and no other VM moves (
 	const { nova } = testbed;
 	killedAt = Date.now();
 	await testbed.kill(failingHost);
-	await nova.untilVm(vm, 'ACTIVE on another host', isActiveElsewhere(failingHost));
+	const { host } = await nova.untilVm(vm, 'ACTIVE on another host', isActiveElsewhere(failingHost));
 	seenActiveAt = Date.now();
 	await testbed.untilRecoveryEnded(failingHost, 'finished');
 	await nova.untilService(failingHost, 'disabled', 'down');
+	assert.deepEqual(await readAttachedHosts(testbed.openstack, vm), [host]);
 	assert.deepEqual(await nova.readVm(otherVm), {
 		id: otherVm,
 		status: 'ACTIVE',

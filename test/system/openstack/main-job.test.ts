@@ -16,6 +16,7 @@ import { notifiedIncident } from '#test/support/clusters/notifications.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { type Bmc, startBmc, writeFencingFile } from '#test/support/fence/bmc.ts';
 import { findingLinePattern, healthyPipelinePattern } from '#test/support/findings.ts';
+import { readAttachedHosts } from '#test/support/openstack/real-cinder.ts';
 import { listAt } from '#test/support/openstack/real-keystone.ts';
 import { whilePaused } from '#test/support/openstack/service.ts';
 import {
@@ -58,14 +59,14 @@ async function hostmonitor(...argv: string[]): Promise<string> {
 	return (await runBundle('scripts/hostmonitor', [...argv, '--config', config], '', env)).stdout;
 }
 
-/** Leaves `fencing.mode` to its default. The hosts of the matrix's rows have no BMC, and are left out. */
-const installWithDefaultFencing = (vm_disks?: 'shared') =>
+/** Leaves `fencing.mode` and `vm_disks` to their defaults. The hosts of the matrix's rows have no BMC, and are left out. */
+const installWithDefaults = () =>
 	testbed.installHostmonitor({
 		...settings,
 		hosts: { exclude: rowHosts },
 		fencing: { file },
 		rabbitmq: undefined,
-		vm_disks,
+		vm_disks: undefined,
 	});
 
 before(async () => {
@@ -106,9 +107,9 @@ test('with the two waivers, Masakari is notified of exactly the four rows withou
 	assert.deepEqual(await readReportedHosts(), expected);
 });
 
-test('with the default fencing, a dead host whose BMC reports off is evacuated', async () => {
+test('with the defaults, a dead host whose BMC reports off is evacuated, and the volume of its VM moves along', async () => {
 	const vm = await testbed.nova.bootVm('of-the-dead-host', deadHost);
-	await installWithDefaultFencing('shared');
+	await installWithDefaults();
 	bmcOf(deadHost).setPower('off');
 	await testbed.kill(deadHost);
 	const { fencing } = await testbed.until(
@@ -120,12 +121,14 @@ test('with the default fencing, a dead host whose BMC reports off is evacuated',
 		[fencing?.mode, fencing?.power, bmcOf(deadHost).powerOffCount()],
 		['verify', 'off', 0],
 	);
-	assert.ok(isActiveElsewhere(deadHost)(await testbed.nova.readVm(vm)));
+	const moved = await testbed.nova.readVm(vm);
+	assert.ok(isActiveElsewhere(deadHost)(moved));
+	assert.deepEqual(await readAttachedHosts(testbed.openstack, vm), [moved.host]);
 });
 
 test('without vm_disks, a host whose VM boots from an image is not called protected', async () => {
-	await testbed.nova.bootVm('of-the-healthy-host', healthyHost);
-	await installWithDefaultFencing();
+	await testbed.nova.bootVm('of-the-healthy-host', healthyHost, testbed.nova.localDisk);
+	await installWithDefaults();
 	const { decision } = JSON.parse(await hostmonitor('explain', healthyHost, '--json'));
 	assert.equal(decision.outcome, 'held');
 	const config = join(controller().dir, 'hostmonitor.yaml');
@@ -208,9 +211,9 @@ test("a hypervisor's VMs leave out one that is soft-deleted, as Nova's list does
 	);
 });
 
-test('with the default fencing, a host that is cut off is held, and keeps its power and its VM', async () => {
+test('with the defaults, a host that is cut off is held, and keeps its power and its VM', async () => {
 	const vm = await testbed.nova.bootVm('of-the-cut-off-host', cutOffHost);
-	await installWithDefaultFencing('shared');
+	await installWithDefaults();
 	await testbed.kill(cutOffHost);
 	await testbed.until(
 		'two readings of its BMC',

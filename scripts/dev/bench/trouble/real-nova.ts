@@ -36,7 +36,8 @@ export async function startRealNova() {
 		hasDefaultNovaTimeouts: true,
 	});
 	const { sql, service, rest, novaUrl } = openstack;
-	await copyVm(openstack, await (await openNova(openstack)).bootVm('original', 'n1'));
+	const nova = await openNova(openstack);
+	await copyVm(openstack, await nova.bootVm('original', 'n1', nova.localDisk));
 	// The story ends with the notification, and an evacuation would be load on Nova in the next one.
 	await service('masakari-engine').kill();
 	const timeList = async () => {
