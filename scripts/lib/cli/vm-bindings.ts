@@ -42,18 +42,16 @@ const services = {
 	Cinder: ['block-storage', 'v3'],
 } as const;
 
+/** Nova names the attachment that it uses from 2.89 on (Nova 24, Xena). An older one would refuse that number. */
+const newestNova = { 'OpenStack-API-Version': 'compute latest' };
+
 /** Logs in, and returns a function that sends a GET. Its errors name the service. */
 async function logIn(cloud: CloudConfig, requestOptions: RequestOptions) {
 	const { endpoint: _, ...place } = cloud;
 	// Any address of Masakari spares its look-up.
 	const login = { ...cloud, endpoint: cloud.authUrl };
 	const { token, tls, catalog } = await openKeystoneSession(login, requestOptions);
-	// Nova names the attachment that it uses from 2.89 on (Nova 24, Xena). An older one would refuse that number.
-	const headers = {
-		Accept: 'application/json',
-		'OpenStack-API-Version': 'compute latest',
-		'X-Auth-Token': token,
-	};
+	const headers = { Accept: 'application/json', 'X-Auth-Token': token };
 	return async <T>(service: keyof typeof services, path: string, parse: Parse<T>) => {
 		try {
 			const [type, version] = services[service];
@@ -63,7 +61,7 @@ async function logIn(cloud: CloudConfig, requestOptions: RequestOptions) {
 			const response = await requestWithRetries({
 				url,
 				method: 'GET',
-				headers,
+				headers: service === 'Nova' ? { ...headers, ...newestNova } : headers,
 				tls,
 				...requestOptions,
 			});

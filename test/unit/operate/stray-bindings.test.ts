@@ -70,19 +70,24 @@ for (const [what, hosts, expected] of rows) {
 	});
 }
 
-for (const [what, hosts, isLeft] of [
-	['its volume has a second attachment', { port: 'n1', volume: ['n2', 'n1'] }, true],
-	['its port and its volume are merely elsewhere', { port: 'n2', volume: ['n2'] }, false],
-	['its bindings cannot be read', { port: undefined }, false],
+for (const [what, hosts, expected] of [
+	[
+		'its volume has a second attachment',
+		{ port: 'n1', volume: ['n2', 'n1'] },
+		/^Delete .*: `openstack [^&]* delete [\w-]+`\.$/,
+	],
+	[
+		'nothing is to do, because its port and its volume are merely elsewhere',
+		{ port: 'n2', volume: ['n2'] },
+		/^$/,
+	],
+	['its bindings cannot be read', { port: undefined }, /cannot be read \(Neutron: /],
 ] as const)
-	test(`a VM is ${isLeft ? 'not ' : ''}evacuated if ${what}`, async (t) => {
-		const stray = await readStray(t, 'evacuate', hosts);
-		assert.equal(stray !== null, isLeft);
-		assert.equal(
-			deleteAttachmentsText(stray ?? undefined).match(/ delete /g)?.length,
-			isLeft ? 1 : undefined,
-		);
-	});
+	test(`the step before an evacuation says so if ${what}`, async (t) =>
+		assert.match(
+			deleteAttachmentsText((await readStray(t, 'evacuate', hosts)) ?? undefined),
+			expected,
+		));
 
 const migration = (status: string, to: string | null = 'n2') => ({
 	...failedOn(to),

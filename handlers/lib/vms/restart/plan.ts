@@ -104,7 +104,9 @@ async function readStrayBindingsOf(
 		const { kind } = decideRestart({ ...vmCase, isFenced: true });
 		const mayMatter =
 			kind !== 'leave' && mayHaveMovedBindings(vm, reading?.evacuations ?? [], migrations);
-		return mayMatter ? readStrayBindings(vm, kind, readBindings) : null;
+		const stray = mayMatter ? await readStrayBindings(vm, kind, readBindings) : null;
+		// An evacuation does no harm if it fails at a volume, so it does not wait for Cinder's answer.
+		return stray?.ok === false && kind === 'evacuate' ? null : stray;
 	});
 }
 

@@ -50,17 +50,14 @@ export const mayHaveMovedBindings = (
 			vm === id && type === 'live-migration' && !!to && !cleanStatuses.includes(status),
 	);
 
-/**
- * Returns null if there are none. An evacuation binds ports and volumes anew, and does no harm if it fails at
- * that. So only an unused attachment that has been seen stands in its way.
- */
+/** Returns null if there are none. An evacuation binds ports and volumes anew, so only an unused attachment is in its way. */
 export async function readStrayBindings(
 	{ id, host }: PlacedVm,
 	next: Exclude<Decision['kind'], 'leave'>,
 	readBindings: ReadBindings,
 ): Promise<StrayBindings | null> {
 	const bindings = await readBindings(id);
-	if (!bindings.ok) return next === 'start' ? bindings : null;
+	if (!bindings.ok) return bindings;
 	const value = bindings.value.filter(
 		(one) => isUnusedAttachment(one) || (next === 'start' && !one.hosts.includes(host)),
 	);

@@ -65,9 +65,9 @@ const placeText = (binding: Binding): string =>
 
 /** The step before an evacuation. It is a whole sentence. */
 export function deleteAttachmentsText(stray: StrayBindings | undefined): string {
-	const unused = stray?.ok ? stray.value.filter(isUnusedAttachment) : [];
-	if (unused.length === 0) return '';
-	return `Delete the attachments that Nova no longer uses: \`${unused.map(deleteCommand).join(' && ')}\`.`;
+	if (!stray) return '';
+	if (!stray.ok) return `Its attachments cannot be read (${printable(stray.error)}), so try again.`;
+	return `Delete the attachments that Nova no longer uses: \`${stray.value.map(deleteCommand).join(' && ')}\`.`;
 }
 
 /** The repair of a VM that is to be started. `firstCommands` come before its own. */
