@@ -42,7 +42,9 @@ function runningAgainParts(name: string, returned?: EarlyReturnFacts): [string, 
 			`unless ${name} is off, ${cut}`,
 		];
 	const outlook = 'hostmonitor has powered it off again.';
-	if (ended) return [`${outlook} Its evacuation is over.`, checkDisks];
+	// This alert may replace the one about a failed evacuation, so it repeats that step.
+	const ifLeft = `if any VM is left on it, run \`${fixes.restartVms({ name })}\`.`;
+	if (ended) return [`${outlook} Its evacuation is over.`, `${ifLeft} Then ${checkDisks}`];
 	return [outlook, `keep ${name} off until its evacuation has ended. Then ${checkDisks}`];
 }
 

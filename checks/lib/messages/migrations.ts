@@ -86,7 +86,7 @@ function stuckRepairOf(
 		return {
 			text: `reset nothing while ${other} copies the disk. If the VM ends in ERROR there, reboot it hard. Otherwise another alert follows.`,
 		};
-	const isEvacuated = step === 'arrived' && !host.isBack;
+	const isEvacuated = step === 'arrived' && !host.isBack && !vms.some(({ on }) => on);
 	// A reboot would use the ports and volumes as the move has left them. An evacuation binds them anew.
 	const bindingsRepair = isEvacuated ? '' : host.bindingsRepair;
 	if (bindingsRepair === undefined)

@@ -25,7 +25,7 @@ const harmfulSteps = ['live-from', 'copy-from', 'revert-from'] as const;
  * - `copy-to`: the source has stopped the guest, and is copying its disk for the failed host.
  * - `copied-from`: Nova has the VM on the destination, which the failed source has not told to start it.
  * - `revert-to`: the destination has removed the guest, and the failed source has yet to start it.
- * - `arrived`: Nova has put the VM on the failed host after Masakari has listed that host's VMs.
+ * - `arrived`: Nova has put the VM on the failed host after Masakari has listed that host's VMs, or in `ERROR`.
  */
 const stuckSteps = ['live-to', 'copy-to', 'copied-from', 'revert-to', 'arrived'] as const;
 
@@ -120,5 +120,5 @@ export function markFactsOf(vm: Vm, record: Migration | undefined, host: string)
 /** A VM in a harmful step, with or without a stored mark. */
 export type MigratingVm = Pick<
 	MarkedVm,
-	'id' | 'name' | 'step' | 'other' | 'record' | 'has_own_disk' | 'needs_operator'
+	'id' | 'name' | 'step' | 'other' | 'record' | 'on' | 'has_own_disk' | 'needs_operator'
 >;

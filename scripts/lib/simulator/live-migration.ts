@@ -31,11 +31,16 @@ export function migrateLive(
 		if (vm.task === 'migrating') nova.update(vm, { task: null });
 		end(move, status, 'failed');
 	};
-	// Only the destination stores the new host. If it does not answer, the source still ends the record.
+	const giveUp = () => {
+		if (nova.leavesVmOnSource || vm.task !== 'migrating') return end(move, 'completed', 'failed');
+		nova.update(vm, { host: to, task: null, state: 'error' });
+		end(move, 'error', 'failed');
+	};
+	// The destination stores the new host. If it does not answer, the source still ends the record.
 	const finish = () => {
 		vm.unusedAttachmentOn = earlierAttachmentOn;
 		if (!nova.sendsHeartbeats(to) || !vm.copies.has(to) || vm.task !== 'migrating')
-			return nova.cloud.time.after(rpcTimeoutSeconds, () => end(move, 'completed', 'failed'));
+			return nova.cloud.time.after(rpcTimeoutSeconds, giveUp);
 		nova.update(vm, { host: to, task: null });
 		end(move, 'completed', 'finished');
 	};

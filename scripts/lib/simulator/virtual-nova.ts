@@ -76,6 +76,8 @@ export class VirtualNova {
 	downSeconds: number = assumedTimes.novaDown.seconds;
 	/** Its option `resume_guests_state_on_host_boot`. */
 	resumesVms = true;
+	/** Nova 26 does that if the destination of a live migration dies after the switch. Nova 34 puts the VM there, in `ERROR`. */
+	leavesVmOnSource = false;
 	/** The real scheduler may pick a host that has lost its storage, and the VM then fails. */
 	picksOnlyWorkingHosts = false;
 	/** How long its API takes for an answer, and the evacuation of a VM. */

@@ -19,6 +19,7 @@ import type { LabSetup } from '#test/system/forty-vms/lab.ts';
 import {
 	crashIn,
 	migrationSetup,
+	runStep,
 	testMigrations,
 	untilSeenStopped,
 	withVmOn,
@@ -94,6 +95,34 @@ test('the event of a host names a VM whose disk Nova was deleting after a shelve
 	await lab.crash();
 	assert.match((await untilAllClear(lab)).text, /NAME-shelved: db\b/);
 });
+
+for (const [what, change, endsOn] of [
+	[
+		'Nova 26 leaves it on its source',
+		(lab) => Object.assign(lab.cloud.nova, { leavesVmOnSource: true }),
+		's1',
+	],
+	['that host boots', (lab) => wait(lab, 20).then(() => lab.start()), 'n1'],
+	[
+		'Nova answers only after it has put the VM there',
+		async (lab) => {
+			lab.cloud.nova.isAway = true;
+			await wait(lab, 90);
+			lab.cloud.nova.isAway = false;
+		},
+		's2',
+	],
+] as const satisfies [string, (lab: SimulatedLab) => unknown, string][])
+	test(`one page repairs a VM whose guest has switched to a host that dies, if ${what}`, async () => {
+		const lab = await open('s1');
+		(await crashIn('switched', lab, () => lab.migrate('db', 'live', 'n1')))();
+		await change(lab);
+		const page = await untilPage(lab, 'migration-interrupted');
+		await runStep(page, lab);
+		await untilGuests(lab, endsOn);
+		await lab.until('the all-clear', () => lab.readEvents().at(-1)?.level === 'info');
+		assert.equal(pagesOf(lab).at(-1), page);
+	});
 
 test('a resize of a VM on volumes does not hold its source', async () => {
 	const lab = await open('host');

@@ -8,8 +8,8 @@ import assert from 'node:assert/strict';
 import type { SimulatedStep } from '#cli/simulator/virtual-vm.ts';
 import {
 	allClearsOf,
+	pagesOf as allPagesOf,
 	assertNames,
-	pagesOf,
 	readGuests,
 	untilGuests,
 	untilPage,
@@ -29,6 +29,12 @@ export const migrationSetup: LabSetup = {
 	fencing: 'power-off',
 	migratesVms: true,
 };
+
+/** With the default `vm_disks`, a Nova that a busy machine makes slow holds a host for a while, which pages. */
+const pagesOf = (lab: Lab) =>
+	allPagesOf(lab).filter(
+		({ code, text }) => code !== 'held-by-disks' || !text.includes('no complete response'),
+	);
 
 /** Returns the lab of a host whose VM `db` runs on that host, or has moved to `s1`. */
 export async function withVmOn<L extends Lab>(
@@ -206,14 +212,14 @@ export function testMigrations(
 	});
 
 	test(
-		'a VM whose guest has switched to a host that dies counts as down until its hard reboot',
+		'a VM whose guest has switched to a host that dies counts as down, although Masakari leaves it in ERROR',
 		async () => {
 			const lab = await open('n5', 's1');
 			(await crashIn('switched', lab, () => lab.migrate('db', 'live', 'n5')))();
-			const page = await assertStuck(lab, /live migration from s1/);
+			const page = await assertStuck(lab, /has ended on n5/);
 			assert.deepEqual([pagesOf(lab), allClearsOf(lab)], [[page], []]);
 			await runStep(page, lab);
-			await assertRepaired(lab, 's1');
+			await assertRepaired(lab, 's2');
 			await assertInHistory(lab);
 		},
 		true,

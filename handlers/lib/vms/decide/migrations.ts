@@ -95,12 +95,26 @@ function lostStepOf(vm: Vm, { records }: MovingVm, { list, vms }: Evidence): Mig
 	return isLost ? 'live-from' : null;
 }
 
+/**
+ * If the destination does not answer after the guest has switched, a current Nova puts the VM there, in `ERROR`.
+ * Masakari leaves such a VM stopped, although it was running. Nova 26 leaves it on its source.
+ */
+const hasArrivedInError = (vm: Vm, record: Migration, list: VmList): boolean =>
+	vm.status === 'ERROR' &&
+	vm.host === list.name &&
+	record.to === list.name &&
+	record.type === 'live-migration' &&
+	record.status === 'error' &&
+	isRecent(record, list);
+
 /** Returns the step that Nova shows now, if the host's failure has interrupted it. */
 function stepOf(vm: Vm, { records: [record] }: MovingVm, evidence: Evidence): MigrationStep | null {
 	const { list, vms, reading, recovery } = evidence;
 	if (!isOfOutage(record, list)) return null;
 	const harmful = vm.host === list.name && harmfulStepOf(vm, record);
 	if (harmful) return harmful;
+	if (record && hasArrivedInError(vm, record, list))
+		return list.back_at === undefined ? 'arrived' : 'live-to';
 	if (!record || isEvacuation(record) || !wasRunning(vm)) return null;
 	if (vm.host !== list.name) {
 		// A copy can take hours, and goes on while the failed host's nova-compute works.

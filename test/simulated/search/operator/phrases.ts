@@ -95,7 +95,7 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[/unless its VMs work/, onlyIf(({ nova }, host) => !nova.canWrite(host))],
 	[/only if (all its VMs|this alert stays although they) work/, waitFor(60, vmsWork)],
 	[/only if no VM is left there/, onlyIf(({ nova }, host) => nova.vmsOn(host).length === 0)],
-	[/if any is left, run `hostmonitor (restart-vms n\d\d)/, runIfVmsAreLeft],
+	[/if any (?:VM )?is left(?: on it)?, run `hostmonitor (restart-vms n\d\d)/, runIfVmsAreLeft],
 	[
 		/if that is intended, add --yes|only if you accept losing the data on those disks, add --yes/,
 		({ run, command }) => run(`${command} --yes`),
