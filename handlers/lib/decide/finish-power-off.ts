@@ -3,11 +3,13 @@
  * refence forbids these too, because both cut the power of a host that may be up.
  */
 
-import type { Block } from '../model/block.ts';
 import type { Incident } from '../model/incident.ts';
-import { timersMs } from '../model/timers.ts';
 import type { SharedWorld } from '../model/world.ts';
-import { isPowerOffPending, runsWithoutReboot } from './fencing/pending-power-off.ts';
+import {
+	isBlockedHostUp,
+	isPendingTryDue,
+	isPowerOffPending,
+} from './fencing/pending-power-off.ts';
 import { evaluateHost } from './host/evaluate.ts';
 import { unreturnedIncident } from './incident/return-to-service.ts';
 import { causeAgainstRefence, mayThisControllerRefence } from './refence.ts';
@@ -23,17 +25,18 @@ export function incidentAwaitingPowerOff(host: string, world: SharedWorld): Inci
 
 /**
  * Returns the step for the host whose turn it is. A cycle takes one, so that the silent BMCs of a rack
- * do not get a process each. Hosts whose duplicates are known to run come first.
+ * do not get a process each. Hosts that are up come first. The BMC of a host that is down is read
+ * too, because an "off" makes the power-off needless.
  */
 export function pendingPowerOffSteps(world: SharedWorld): StepOf<'finish-power-off'>[] {
-	const triedAt = (block: Block) => block.power_off?.tried_at ?? 0;
 	return Object.entries(world.stored.annotations.blocked)
-		.map(([host, { value: block }]) => ({ kind: 'finish-power-off', host, block }) as const)
-		.filter(({ block }) => Math.abs(world.now - triedAt(block)) >= timersMs.fencingProofLifetime)
-		.filter(({ host }) => incidentAwaitingPowerOff(host, world) !== null)
-		.sort(
-			({ block: a }, { block: b }) =>
-				Number(runsWithoutReboot(b)) - Number(runsWithoutReboot(a)) || triedAt(a) - triedAt(b),
-		)
-		.slice(0, 1);
+		.flatMap(([host, { value: block }]) => {
+			const [isUp, triedAt] = [isBlockedHostUp(host, block, world), block.power_off?.tried_at ?? 0];
+			const isDue =
+				isPendingTryDue(block, isUp, world.now) && incidentAwaitingPowerOff(host, world);
+			return isDue ? { host, block, isUp, triedAt } : [];
+		})
+		.sort((a, b) => Number(b.isUp) - Number(a.isUp) || a.triedAt - b.triedAt)
+		.slice(0, 1)
+		.map(({ host, block }) => ({ kind: 'finish-power-off', host, block }));
 }

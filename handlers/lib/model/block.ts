@@ -12,6 +12,8 @@ const pendingPowerOffShape = shape.object({
 	tried_at: shape.epochMs,
 	/** Since when each try has read "on" from the BMC. */
 	on_since: shape.optional(shape.epochMs),
+	/** Since when each try has begun with the host up. */
+	up_since: shape.optional(shape.epochMs),
 	/** It is stored right before the power-off is sent. */
 	sent_at: shape.optional(shape.epochMs),
 	/** No try follows: it was sent, or the host was off, or runs a daemon of Ceph. */

@@ -1,4 +1,4 @@
-/** A host that is evacuated behind Ceph's blocklist gets its power-off once its BMC answers (I13). */
+/** A host that is evacuated behind Ceph's blocklist gets its power-off once it is up on any network (I13). */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -51,9 +51,26 @@ test('a blocked host that comes back with its duplicate VMs is powered off, once
 	);
 });
 
-test('a blocked host that stays cut off is powered off once its BMC has said on for the time of a boot', async () => {
-	const { until, copies } = await afterBlock(cutOff(Infinity));
-	await until(() => copies().join() === '1,1');
+for (const [when, at] of [
+	['ten minutes', backAt + 600],
+	['three hours', 3 * 3600],
+] as const)
+	test(`a blocked host keeps its power while it is cut off, and loses it once it is on one network ${when} later`, async () => {
+		const { cloud, wait, copies } = await afterBlock(({ cloud }) => {
+			cloud.networks.cut('n01', failsAt, Infinity, ['management', 'storage']);
+			cloud.networks.cut('n01', failsAt, at, ['tenant']);
+		});
+		await wait(at - cloud.time.seconds);
+		assert.deepEqual(copies(), [2, 2]);
+		await wait(80);
+		assert.deepEqual(copies(), [1, 1]);
+	});
+
+test('a blocked host that is back on all networks is powered off although its nova-compute stays silent', async () => {
+	const { cloud, wait, copies } = await afterBlock(cutOff(backAt));
+	cloud.nova.isBrokerAway = true;
+	await wait(backAt + 100 - cloud.time.seconds);
+	assert.deepEqual(copies(), [1, 1]);
 });
 
 const reasonsToKeepPower: Readonly<Record<string, (story: Story) => unknown>> = {
@@ -72,14 +89,18 @@ for (const [what, prepare] of Object.entries(reasonsToKeepPower))
 		assert.ok(story.pages().some(({ code }) => code === 'host-blocked'));
 	});
 
-test('a blocked host that boots after a power cut keeps its power', async () => {
-	const { cloud, wait } = await afterBlock(({ cloud }) => {
-		cloud.machine('n01').bootSeconds = 480;
-		cloud.machine('n01').fail('off', failsAt, backAt);
+for (const [what, bootSeconds] of [
+	['boots after a power cut', 480],
+	['updates its firmware for 40 minutes', 2400],
+] as const)
+	test(`a blocked host that ${what} keeps its power`, async () => {
+		const { cloud, wait } = await afterBlock(({ cloud }) => {
+			cloud.machine('n01').bootSeconds = bootSeconds;
+			cloud.machine('n01').fail('off', failsAt, backAt);
+		});
+		await wait(3600);
+		assert.deepEqual([cloud.machine('n01').state, [...cloud.power.poweredOff]], ['running', []]);
 	});
-	await wait(3000);
-	assert.deepEqual([cloud.machine('n01').state, [...cloud.power.poweredOff]], ['running', []]);
-});
 
 test('a blocked host that somebody starts for its repair hours later keeps its power', async () => {
 	const repairAt = 3 * 3600;

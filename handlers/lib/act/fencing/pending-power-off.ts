@@ -7,20 +7,24 @@
 import { type Context, withLongNovaTimeout } from '../../context.ts';
 import { withoutSignsOfReturn } from '../../decide/fencing/early-return.ts';
 import {
-	isOnWithoutBoot,
+	isPowerOffDue,
 	runsCephDaemon,
 	withPendingReading,
+	withPendingTry,
 } from '../../decide/fencing/pending-power-off.ts';
 import { incidentAwaitingPowerOff } from '../../decide/finish-power-off.ts';
+import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { hasMoveWithoutCleanUp } from '../../decide/incident/evacuations.ts';
+import { unreturnedIncident } from '../../decide/incident/return-to-service.ts';
 import { type Plan, plan } from '../../decide/plan.ts';
 import type { StepOf } from '../../decide/steps.ts';
-import { putAnnotation, updateAnnotation, updateIncident } from '../../kv/store.ts';
+import { putAnnotation, readStored, updateAnnotation, updateIncident } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
-import type { Block, PendingPowerOff } from '../../model/block.ts';
+import { type Block, isLostFromBlocklist, type PendingPowerOff } from '../../model/block.ts';
 import type { PendingPowerOffJob } from '../../model/fencing-job.ts';
+import { isEvacuating } from '../../model/incident.ts';
 import { isSchedulable } from '../../model/openstack.ts';
-import type { World } from '../../model/world.ts';
+import type { SharedWorld, World } from '../../model/world.ts';
 import { observe } from '../../observe/observe.ts';
 import { alreadyExpired } from '../commit.ts';
 import { makeRequestGuard, sendPowerOff } from './fencing-round.ts';
@@ -28,17 +32,24 @@ import { makeRequestGuard, sendPowerOff } from './fencing-round.ts';
 /** Does nothing if another run has changed the record of the block, and so may have claimed this try. */
 export async function startPendingPowerOff(
 	{ host, block }: StepOf<'finish-power-off'>,
-	{ stored, now }: World,
+	world: World,
 	context: Context,
 ): Promise<void> {
-	const claimed = { ...block, power_off: { ...block.power_off, tried_at: now } };
-	if (!(await putAnnotation(context, stored, 'blocked', host, claimed))) return;
+	const claimed = { ...block, power_off: withPendingTry(host, block, world) };
+	if (!(await putAnnotation(context, world.stored, 'blocked', host, claimed))) return;
 	const job = { host, openedAt: block.opened_at, commitExpiresAt: alreadyExpired };
 	await context.startFencingProcess({ kind: 'finish-power-off', ...job }, 0);
 }
 
-/** Whether Nova shows now that the host has old copies of evacuated VMs, and that it gets no new VMs. */
-async function hasOnlyOldCopies(name: string, context: Context): Promise<boolean> {
+/**
+ * Whether Nova shows now that the host gets no new VMs, and has old copies of evacuated VMs. With
+ * `isBeforeMoves`, it need not have any yet.
+ */
+async function hasOnlyOldCopies(
+	name: string,
+	{ isBeforeMoves }: { readonly isBeforeMoves: boolean },
+	context: Context,
+): Promise<boolean> {
 	const { nova } = withLongNovaTimeout(context);
 	if (!nova) return false;
 	const [service, records] = await Promise.all([
@@ -46,7 +57,7 @@ async function hasOnlyOldCopies(name: string, context: Context): Promise<boolean
 		nova.readEvacuations(name),
 	]);
 	if (!service.ok || !service.value || !records.ok) return false;
-	return !isSchedulable(service.value) && hasMoveWithoutCleanUp(records.value);
+	return !isSchedulable(service.value) && (isBeforeMoves || hasMoveWithoutCleanUp(records.value));
 }
 
 /** Makes one try. If any answer is missing, a later try follows. */
@@ -60,27 +71,34 @@ export async function runPendingPowerOff(job: PendingPowerOffJob, context: Conte
 				: block,
 		);
 	const reading = await fence.readPower(host);
-	const block = await record((pending) => withPendingReading(pending, reading, clock.now()));
-	if (!block || !ceph || !isOnWithoutBoot(block, clock.now())) return;
-	const daemons = await ceph('daemons');
+	const last = unreturnedIncident(host, await readStored(context));
+	const block = await record((pending) => withPendingReading(pending, reading, last, clock.now()));
+	if (!ceph || reading.kind !== 'on' || block?.power_off?.up_since === undefined) return;
+	const dueIncident = (world: SharedWorld) => {
+		const found = incidentAwaitingPowerOff(host, world);
+		const isDue = found?.opened_at === openedAt && isPowerOffDue(evaluateHost(host, world), world);
+		return isDue ? found : null;
+	};
 	const { world } = plan(await observe(context));
-	const incident = incidentAwaitingPowerOff(host, world);
-	if (!daemons.ok || incident?.opened_at !== openedAt) return;
+	const incident = dueIncident(world);
+	const daemons = incident && (await ceph('daemons'));
+	if (!incident || !daemons?.ok) return;
 	const { name } = incident;
 	if (runsCephDaemon(host, daemons, world)) {
 		await record((pending) => ({ ...pending, is_over: true }));
 		log('warn', journalTexts.keptOnForCeph(name), { host });
 		return;
 	}
+	// Without the block, the next move gives a disk two writers, so the power-off must come before it.
+	const isBeforeMoves = isLostFromBlocklist(block) && isEvacuating(incident);
 	// The guard asks Nova after the BMC has answered, because the host may have rebooted meanwhile.
 	let hasCopies = false;
 	const isAllowed = makeRequestGuard(
 		context,
 		job,
-		(current: Plan) =>
-			hasCopies && incidentAwaitingPowerOff(host, current.world)?.opened_at === openedAt,
+		(current: Plan) => hasCopies && dueIncident(current.world) !== null,
 		async () => {
-			hasCopies = await hasOnlyOldCopies(name, context);
+			hasCopies = await hasOnlyOldCopies(name, { isBeforeMoves }, context);
 		},
 	);
 	// Only the process whose `sent_at` is stored sends it, because a slow try can outlast its claim.

@@ -86,7 +86,9 @@ function excusesFor(world: World, name: string, host: string, { code, text }: St
 			world.nova.resumesVms &&
 			history('blocked', host).periods.some(
 				({ to }) =>
-					history('boot', host).beganAt < to + maxAgeSeconds &&
+					(history('boot', host).beganAt < to + maxAgeSeconds ||
+						// Nothing records when a block was cleared by hand.
+						history('unblocked-by-hand', host).was()) &&
 					history('nova-compute', host).beganAt > to,
 			),
 		'check-at-boot-is-not-logged': () => name === 'all-clear' && isCheckOfVmsLate(world, host),
