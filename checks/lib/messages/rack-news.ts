@@ -4,6 +4,7 @@ import { capitalize, countText, type Message, shellQuote } from '#core/messages/
 import { timers } from '#core/model/timers.ts';
 import { movedVmsOf, type VmList } from '#core/model/vm-list.ts';
 import { groupNamesText } from './groups.ts';
+import { erasedDisksText } from './old-disks.ts';
 import { ensureOffStep, sentences } from './parts.ts';
 import { keptQueueStep } from './queues.ts';
 import { elapsedText } from './recovery-summary.ts';
@@ -64,6 +65,7 @@ export function withReturnStep(
 	const text = sentences(
 		head,
 		movedVmsText(vmsOfDownHosts),
+		erasedDisksText(vmsOfDownHosts),
 		unreturned.length === 0
 			? vmsRunText(vms, 'On the hosts that are up again')
 			: vmOutcomeText(vms),

@@ -55,6 +55,8 @@ const recordedVmShape = shape.object({
 	down_at: shape.optional(shape.epochMs),
 	/** When the cycles last asked Nova to start it. */
 	tried_at: shape.optional(shape.epochMs),
+	/** With `vm_disks: ask`: it has a disk that is no volume, and was evacuated. */
+	may_have_lost_disk: shape.optional(shape.boolean),
 	end: shape.optional(endShape),
 });
 

@@ -7,6 +7,7 @@ import { recoverySince, vmLists } from '#core/model/stored-vm-lists.ts';
 import {
 	asListedVm,
 	awaitsListing,
+	erasedDisksOf,
 	isStuck,
 	type ListedVm,
 	movedVmsOf,
@@ -63,6 +64,7 @@ function recordOf(
 	const seenAt = ({ on, state }: ListedVm) =>
 		Math.min(now, list.running_at ?? now, on && state === 'running' ? movedBy : now);
 	const vms = new Map(last?.vms.map((vm) => [vm.id, vm]));
+	const erased = new Set(erasedDisksOf(list).map(({ id }) => id));
 	const stuck = (list.migrations ?? []).filter(isStuck).map(asListedVm);
 	for (const listed of [...(list.vms ?? []), ...stuck]) {
 		const { id, name, tried_at, since = 0 } = listed;
@@ -84,6 +86,7 @@ function recordOf(
 			...(hasStopped && { has_stopped: true }),
 			...(since > list.at && { down_at: since }),
 			...(tried_at && { tried_at }),
+			...(erased.has(id) && { may_have_lost_disk: true }),
 			...(end && { end }),
 		};
 		vms.set(id, vm);

@@ -60,6 +60,8 @@ export interface Circumstances {
 	readonly mayStillArrive: (sentAt: EpochMs) => boolean;
 	/** The metadata key without which Masakari evacuates no VM, if there is one. */
 	readonly requiredHaKey?: string | undefined;
+	/** `vm_disks` is `ask`. */
+	readonly asksAboutDisks?: true | undefined;
 	readonly now: EpochMs;
 }
 

@@ -21,6 +21,7 @@ import {
 } from '../../model/vm-list.ts';
 import { isByOwner } from './action-log.ts';
 import { judgeNewStops, newStopsOn } from './boot-evidence.ts';
+import { localDisksAfter } from './local-disks.ts';
 import { locksAfter, movesAfter, searchesLocks, uncountedRecords } from './masakari-activity.ts';
 import { migrationsAfter } from './migrations.ts';
 import { unreadQueueAfter } from './old-requests.ts';
@@ -266,6 +267,7 @@ export function withReading(
 		...(refused.length > 0 && { refused_records: refused }),
 		...migrationsAfter({ ...circumstances, list: { ...last, name: list.name }, vms, reading }),
 		...(shelved.length > 0 && { shelved: shelved.map(namedVmOf) }),
+		...localDisksAfter(last, reading, circumstances),
 		...(queued.length > 0 && { queued_requests: queued }),
 		...unreadQueueAfter(last, list, reading, now),
 		...(hasStopped && { stopped_at: stopped_at ?? now }),

@@ -91,6 +91,7 @@ export async function readVmList(
 		lostAt,
 		isHostOff,
 		requiredHaKey: world.settings.requiredHaKey,
+		asksAboutDisks: world.settings.holdsForDisks,
 		mayStillArrive: (sentAt: EpochMs) => mayStillArrive(sentAt, host, world),
 		now: world.now,
 	};

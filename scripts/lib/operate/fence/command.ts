@@ -3,11 +3,13 @@
  * This file has the command line, the order of the steps, and the result.
  */
 
+import { oldDisksWarning } from '#checks/messages/old-disks.ts';
 import { InputError, UsageError } from '#core/base/errors.ts';
 import { withLongNovaTimeout } from '#core/context.ts';
 import { nameInMasakari } from '#core/decide/gates/disks.ts';
 import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { nameListText, shellQuote } from '#core/messages/text.ts';
+import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timers } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
 import { readAllVms } from '#core/observe/nova.ts';
@@ -48,7 +50,7 @@ const clearCommand = (hosts: readonly string[]) =>
 	`hostmonitor maintenance --clear ${hosts.map(shellQuote).join(' ')}`;
 
 /** Returns what the operator agrees to with `--yes`. */
-function warningLines(host: string, { reads, settings }: World): string[] {
+function warningLines(host: string, { reads, settings, stored }: World): string[] {
 	const hub = reads[settings.hub];
 	return [
 		`${host} is powered off without a shutdown, and then on again. Recoveries are paused until it is down.`,
@@ -56,7 +58,8 @@ function warningLines(host: string, { reads, settings }: World): string[] {
 		...(hub?.ok && hub.liveVoters.has(host)
 			? [`${host} is also a controller: its other services stop, and may raise alerts.`]
 			: []),
-	];
+		oldDisksWarning(vmListOf(host, stored)),
+	].filter(Boolean);
 }
 
 /** Returns what went wrong with the power cycle, and what to do about it. */

@@ -48,6 +48,7 @@ function describePeriod(
 		is_planned: isPlanned,
 		/** It ran, but its host lacked a network. Such a period counts in `cut_off`, and not in `total`. */
 		...(period.isCutOff && { is_cut_off: true }),
+		...(vm.may_have_lost_disk && { may_have_lost_disk: true }),
 	};
 }
 type VmRow = ReturnType<typeof describePeriod>;
@@ -123,7 +124,7 @@ export function vmTable({ vms }: VmHistory, names: ProjectNames): Output {
 		vm.state === 'running' ? (vm.ended_at ?? '-') : '-',
 		compactDurationText(vm.down_seconds),
 		printable(vm.ran_on ?? '-'),
-		vm.is_cut_off ? cutOffEndText(vm) : endText(vm),
+		`${vm.is_cut_off ? cutOffEndText(vm) : endText(vm)}${vm.may_have_lost_disk ? ', without any local disk that it had' : ''}`,
 	]);
 	const head = [
 		'VM',
@@ -187,6 +188,7 @@ export const vmCsv = ({ vms }: VmHistory): string =>
 			'is_certain',
 			'is_planned',
 			'is_cut_off',
+			'may_have_lost_disk',
 		],
-		vms.map((vm) => ({ is_cut_off: false, ...vm })),
+		vms.map((vm) => ({ is_cut_off: false, may_have_lost_disk: false, ...vm })),
 	);

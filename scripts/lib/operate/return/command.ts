@@ -1,8 +1,9 @@
 /**
  * `hostmonitor return`: returns recovered hosts to service once they are back, so that they get VMs
- * again. With `--power-on`, `return-power.ts` starts them first.
+ * again. With `--power-on`, `power.ts` starts them first.
  */
 
+import { oldDisksWarning } from '#checks/messages/old-disks.ts';
 import { sentences } from '#checks/messages/parts.ts';
 import type { StartingHosts } from '#core/act/return/power-cycle.ts';
 import { HostmonitorError, InputError, UsageError, WriteError } from '#core/base/errors.ts';
@@ -11,6 +12,7 @@ import { evaluateHost } from '#core/decide/host/evaluate.ts';
 import { journalTexts } from '#core/messages/journal.ts';
 import { nameListText } from '#core/messages/text.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
+import { vmListOf } from '#core/model/stored-vm-lists.ts';
 import { timers } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
 import { observeWithMasakari } from '#core/observe/observe.ts';
@@ -24,6 +26,7 @@ import { printToStdout } from '../../cli/terminal.ts';
 import { migrationDeadlineSeconds, openMigrator } from '../drain/migrate.ts';
 import { moveBack, moveBackOption } from '../drain/move-back.ts';
 import { tryToReturn } from './attempt.ts';
+import { askAboutDisks, type DisksQuestion } from './disks.ts';
 import { takePowerStep } from './power.ts';
 import { previewReturn } from './preview.ts';
 import { askAboutQueues, isAcceptedByYes, type QueueQuestion } from './queue.ts';
@@ -37,7 +40,7 @@ const options = {
 		help: 'first switch on hosts that are off, and power-cycle those that hang or are blocked in Ceph',
 	},
 	yes: {
-		help: 'do not ask before a power cycle, or before a boot in a cloud without the section rabbitmq',
+		help: 'do not ask before a power cycle, a boot that deletes local disks, or a boot in a cloud without the section rabbitmq',
 	},
 	'move-back': moveBackOption,
 	reason: { value: '"TEXT"', help: 'your reason, which the journal gets if the command succeeds' },
@@ -45,7 +48,7 @@ const options = {
 } as const satisfies Options;
 
 /** How far one host has come. */
-interface Progress extends QueueQuestion {
+interface Progress extends QueueQuestion, DisksQuestion {
 	/** `switch`: its power is yet to be checked. `boot`: it or its outlet has power, and it is not back. */
 	phase: 'switch' | 'boot' | 'return' | 'done';
 	deadline: UptimeSeconds;
@@ -97,11 +100,16 @@ async function advance(
 		const step = await takePowerStep(host, world, operator, {
 			mayPowerCycle: progress.consent === 'given',
 			mayKeep: (queue) => progress.queue === 'accepted' || isAcceptedByYes(queue, progress),
+			mayDeleteDisks: progress.disks === 'accepted',
 			starting,
 		});
 		if (step.kind === 'refuse')
 			throw new InputError(`${host} is not returned to service: ${step.why}`);
 		if (step.kind === 'wait') return step.why;
+		if (step.kind === 'deletes-disks') {
+			progress.disks = step.disks;
+			return null;
+		}
 		if (step.kind === 'keeps-queue') {
 			progress.queue = step.queue;
 			return null;
@@ -199,6 +207,7 @@ async function returnAll(
 				progress.error = error;
 			}),
 		);
+		await askAboutDisks(all.filter(isOpen), call);
 		await askAboutQueues(all.filter(isOpen), call);
 		await askForPowerCycles(all, call);
 		if (!all.some(isOpen)) return;
@@ -248,6 +257,13 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const world = await observeWithMasakari(operator);
 	const hosts = resolveHosts(names, knownHosts(world));
 	const { 'power-on': powersOn = false, yes = false } = values;
+	// The operator may be told to start a host or its nova-compute. `--power-on` asks Nova about a host that is down.
+	const { printProgress = printToStdout } = call;
+	for (const host of hosts) {
+		const warning = oldDisksWarning(vmListOf(host, world.stored));
+		if (warning && !(powersOn && evaluateHost(host, world).verdict !== 'none'))
+			printProgress(`${host}: ${warning}`);
+	}
 	if (values['dry-run']) {
 		const preview = await previewReturn(hosts, world, operator, { powersOn, yes });
 		return migrator ? moveBack(hosts, migrator, { isDryRun: true, before: preview }) : preview;
@@ -302,6 +318,10 @@ export const returnHost = defineCommand({
 			'A host that boots carries out the requests that have waited for it in RabbitMQ. So',
 			'--power-on first deletes the queue of a host that was reported or evacuated. If it cannot,',
 			'it asks whether you have done that.',
+		],
+		[
+			'A boot also deletes the old local disks of the evacuated VMs. With vm_disks: ask,',
+			'--power-on names those VMs, and asks first.',
 		],
 	],
 	run,

@@ -27,8 +27,9 @@ import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import type { World } from '#core/model/world.ts';
 import { readAllVms } from '#core/observe/nova.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
+import { type OldDisks, readOldDisks } from './disks.ts';
 import { lostEvacuationRefusal } from './lost.ts';
-import { deleteQueueBeforeBoot, type KeptQueue } from './queue.ts';
+import { deleteQueueBeforeBoot, type KeptQueue, keptQueueWarning } from './queue.ts';
 
 /**
  * - `needless`: the host needs no power-on, and can be returned to service.
@@ -36,10 +37,12 @@ import { deleteQueueBeforeBoot, type KeptQueue } from './queue.ts';
  * - `is-on`: its BMC reports on, so it may be booting.
  * - `outlet-is-on`: its PDU gives it power, but the host may stay off until its BMC has started.
  * - `needs-consent`: it is to be power-cycled, and the operator has not agreed yet.
+ * - `deletes-disks`: its boot deletes old local disks, and the operator has not accepted that.
  * - `keeps-queue`: it may carry out old requests when it boots, and the operator has not accepted that.
  */
 export type PowerStep =
 	| { readonly kind: 'needless' | 'switched' | 'is-on' | 'outlet-is-on' | 'needs-consent' }
+	| { readonly kind: 'deletes-disks'; readonly disks: OldDisks }
 	| { readonly kind: 'keeps-queue'; readonly queue: KeptQueue }
 	| Obstacle;
 
@@ -100,12 +103,14 @@ export async function takePowerStep(
 	{
 		mayPowerCycle,
 		mayKeep,
+		mayDeleteDisks,
 		starting,
 		isDryRun = false,
 	}: {
 		readonly mayPowerCycle: boolean;
 		/** Whether the operator has accepted a boot with this queue. */
 		readonly mayKeep: (queue: KeptQueue) => boolean;
+		readonly mayDeleteDisks: boolean;
 		readonly isDryRun?: boolean;
 		readonly starting: StartingHosts;
 	},
@@ -135,16 +140,29 @@ export async function takePowerStep(
 	if (power.kind === 'on' && !needsPowerCycle)
 		return wait('it has power, but is not back. Check its console and its links.');
 	const notYet = (why: string) => wait(`it is not started yet, because ${why}`);
-	// A host that runs keeps its queue until its power cycle is due.
-	const earlyObjection = power.kind === 'on' && (await readMovingObjection(host, world, operator));
+	// A host that runs keeps its queue until its power cycle is due. And Nova shows all old disks only once no VM moves.
+	const asksAboutDisks = !!world.settings.holdsForDisks && !mayDeleteDisks;
+	const earlyObjection =
+		(power.kind === 'on' || asksAboutDisks) && (await readMovingObjection(host, world, operator));
 	if (earlyObjection) return notYet(earlyObjection);
-	const isOnlyTested = isDryRun || (power.kind === 'on' && !mayPowerCycle);
+	const disks = asksAboutDisks ? await readOldDisks(host, world, operator) : null;
+	if (disks === 'unknown') return notYet('Nova does not show which disks its boot would delete.');
+	const isOnlyTested = isDryRun || !!disks || (power.kind === 'on' && !mayPowerCycle);
 	const queue = await deleteQueueBeforeBoot(host, world, operator, { isDryRun: isOnlyTested });
 	// This is read last, so that it is fresh at the power-on.
 	const objection = await readMovingObjection(host, world, operator);
 	if (objection !== null) return notYet(objection);
 	if (queue === 'unknown')
 		return notYet('Nova does not show whether old requests can wait for it.');
+	if (disks) {
+		const others = [
+			...(queue && !mayKeep(queue) ? [keptQueueWarning(queue)] : []),
+			...(power.kind === 'on'
+				? ['it has power, and would be power-cycled without a shutdown.']
+				: []),
+		];
+		return { kind: 'deletes-disks', disks: { ...disks, others } };
+	}
 	if (queue && !mayKeep(queue)) return { kind: 'keeps-queue', queue };
 
 	if (power.kind === 'on') {

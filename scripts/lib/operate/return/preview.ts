@@ -7,6 +7,7 @@ import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import { missingNetworksOf, type World } from '#core/model/world.ts';
 import type { Result } from '../../cli/command.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
+import { oldDisksText } from './disks.ts';
 import { type PowerStep, takePowerStep } from './power.ts';
 import { isAcceptedByYes, keptQueueWarning } from './queue.ts';
 
@@ -16,6 +17,7 @@ const stepTexts: Readonly<Record<PowerStep['kind'], string>> = {
 	'is-on': 'has power, so the command would wait for its boot.',
 	'outlet-is-on': 'has power at its outlet, so the command would wait for its BMC.',
 	'needs-consent': 'hangs or is blocked in Ceph, and would be power-cycled without a shutdown.',
+	'deletes-disks': 'would be started only with your consent, because',
 	'keeps-queue': 'would be switched on only if you agree:',
 	wait: 'would have to wait:',
 	refuse: 'would be refused:',
@@ -32,6 +34,7 @@ export async function previewReturn(
 			return takePowerStep(host, world, operator, {
 				mayPowerCycle: false,
 				mayKeep: (queue) => isAcceptedByYes(queue, { yes }),
+				mayDeleteDisks: false,
 				isDryRun: true,
 				starting: new Map(),
 			});
@@ -47,6 +50,7 @@ export async function previewReturn(
 		...(await readStep(host)),
 	}));
 	const output = steps.map((step) => {
+		if ('disks' in step) return `${step.host} ${stepTexts[step.kind]} ${oldDisksText(step.disks)}`;
 		const why = 'queue' in step ? keptQueueWarning(step.queue) : 'why' in step && step.why;
 		return `${step.host} ${stepTexts[step.kind]}${why ? ` ${why}` : ''}`;
 	});
