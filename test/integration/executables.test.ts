@@ -93,7 +93,7 @@ describe('executables', { concurrency: 3 }, () => {
 		assert.match(unknown, /the configuration has management, tenant, storage$/);
 	});
 
-	test("V8's code cache is reused, and rebuilt if it belongs to other code", async () => {
+	test("V8's code cache is reused, and rebuilt if it belongs to other code, or is damaged", async () => {
 		const CACHE_DIRECTORY = join(shared.controller.dir, 'compiled');
 		mkdirSync(CACHE_DIRECTORY);
 		const file = join(CACHE_DIRECTORY, 'pipeline.code.js.cache');
@@ -105,8 +105,17 @@ describe('executables', { concurrency: 3 }, () => {
 		};
 		const firstInode = await run();
 		assert.equal(await run(), firstInode);
-		writeFileSync(file, readFileSync(file).fill('0', 0, 64));
-		assert.notEqual(await run(), firstInode);
+		const damages = [
+			(content: Buffer) => content.fill('0', 0, 64),
+			(content: Buffer) => content.fill(0, 8192, 12_288),
+			(content: Buffer) => content.subarray(0, -4096),
+			() => '',
+		];
+		for (const damage of damages) {
+			const { ino } = statSync(file);
+			writeFileSync(file, damage(readFileSync(file)));
+			assert.notEqual(await run(), ino);
+		}
 	});
 
 	test("a command keeps that cache in its user's own directory, and never runs one that others can write", async () => {

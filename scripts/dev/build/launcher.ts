@@ -8,6 +8,7 @@
 import * as fs from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { Script } from 'node:vm';
+import { crc32 } from 'node:zlib';
 
 const codeFile = __filename.replace(/\.js$/, '.code.js');
 const source = fs.readFileSync(codeFile);
@@ -29,6 +30,10 @@ const isOwn = ({ uid, mode }: fs.Stats) => uid === process.geteuid?.() && (mode 
 /** A command follows no link, which the owner of another `HOME` could point at a directory of root's. */
 const statOfDirectory = CACHE_DIRECTORY ? fs.statSync : fs.lstatSync;
 
+/** V8 trusts its cached data, and would crash on a damaged file in every run. So the file also has their checksum. */
+const headOf = (data: Buffer): Buffer =>
+	Buffer.concat([hash, Buffer.from(crc32(data).toString(16).padStart(8, '0'))]);
+
 function readCompiled(path: string): Buffer | undefined {
 	try {
 		if (!isOwn(statOfDirectory(dirname(path)))) return undefined;
@@ -38,9 +43,11 @@ function readCompiled(path: string): Buffer | undefined {
 		);
 		const content = isOwn(fs.fstatSync(file)) ? fs.readFileSync(file) : undefined;
 		fs.closeSync(file);
-		return content?.subarray(0, hash.length).equals(hash)
-			? content.subarray(hash.length)
-			: undefined;
+		const [head, data] = [
+			content?.subarray(0, hash.length + 8),
+			content?.subarray(hash.length + 8),
+		];
+		return data?.length && head?.equals(headOf(data)) ? data : undefined;
 	} catch {
 		return undefined; // no cache file yet
 	}
@@ -62,9 +69,8 @@ if (cacheFile && (!cachedData || script.cachedDataRejected)) {
 		const temporary = `${cacheFile}.${process.pid}`;
 		try {
 			if (!isOwnDirectory(dirname(cacheFile))) return;
-			const content = Buffer.concat([hash, script.createCachedData()]);
-			// A damaged cache would crash V8, so flush it to disk before renaming it into place.
-			fs.writeFileSync(temporary, content, { flush: true, flag: 'wx', mode: 0o600 });
+			const data = script.createCachedData();
+			fs.writeFileSync(temporary, Buffer.concat([headOf(data), data]), { flag: 'wx', mode: 0o600 });
 			fs.renameSync(temporary, cacheFile);
 		} catch {
 			// The disk may be full. The next run tries again.

@@ -18,11 +18,16 @@ export interface HeldVmsRecord {
 	write(lists: HeldVms): void;
 }
 
+/** A damaged file can still be JSON. */
+function parseLists(text: string): HeldVms {
+	const lists: HeldVms = new Map(JSON.parse(text));
+	return new Map([...lists].filter(([, { vms }]) => Array.isArray(vms)));
+}
+
 export function openHeldVmsFile(directory: string): HeldVmsRecord {
 	const path = join(directory, 'held-vms.json');
 	return {
-		read: () =>
-			orNullOnError((): HeldVms => new Map(JSON.parse(readFileSync(path, 'utf8')))) ?? new Map(),
+		read: () => orNullOnError(() => parseLists(readFileSync(path, 'utf8'))) ?? new Map(),
 		write: (lists) => void orNullOnError(() => replaceFile(path, JSON.stringify([...lists]))),
 	};
 }
