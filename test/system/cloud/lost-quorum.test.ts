@@ -69,7 +69,7 @@ function untilVoters(network: Network, count: number) {
 
 async function followRunbook(network: Network): Promise<void> {
 	const { dir, agents } = cloud.host(survivor);
-	const pattern = /### Most controllers are gone.*?systemctl stop \S+(.*?)systemctl start/s;
+	const pattern = /### Most controllers are gone.*?systemctl stop \S+ &&(.*?)&&\s+systemctl start/s;
 	const [, block = assert.fail()] = pattern.exec(readText('docs/runbook.md')) ?? [];
 	const { ports } = JSON.parse(readFileSync(join(dir, 'consul.d', network, 'server.json'), 'utf8'));
 	const script = block

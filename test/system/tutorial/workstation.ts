@@ -80,7 +80,8 @@ export async function runInShell(
 	{ hosts, input = '' }: ShellOptions,
 ): Promise<string> {
 	const exports = join(home, 'exports');
-	const script = `. ${exports}\n${commands}\nexport -p | grep -E '^declare -x (ANSIBLE|OS)_' >${exports}`;
+	// `bash -e` goes on after a chain of commands that has stopped halfway.
+	const script = `. ${exports}\n${commands}\n[ $? = 0 ]\nexport -p | grep -E '^declare -x (ANSIBLE|OS)_' >${exports}`;
 	const shell = ['bash', '-e', '-c', script];
 	const [file = '', ...args] = hosts?.commandOnBridge(...shell) ?? shell;
 	const env = {
