@@ -6,16 +6,38 @@
 
 import type { CycleStamp, EventQueue, QueuedEvent } from '../../model/event.ts';
 import { eventLimits, severityRank } from './outbox-limits.ts';
+import { isAllClearOf, isHostAlarm } from './told.ts';
+
+/**
+ * Whether nobody needs an undelivered event any more. That is never so while its cause lasts, however long
+ * the receiver is away. The limit for the others keeps the queue from growing for ever.
+ */
+const isObsolete = (event: QueuedEvent, now: number): boolean =>
+	(!isHostAlarm(event) || !!event.is_lapsed) && now - event.seen_at >= eventLimits.obsoleteAfterMs;
+
+/** A stored event may be `lost` after a number of tries, although it is still needed. */
+const isPending = (event: QueuedEvent, now: number): boolean =>
+	event.state === 'due' || (event.state === 'lost' && !isObsolete(event, now));
+
+/** If good news overtook the alarm that it ends, the receiver would keep that alarm open for ever. */
+const awaitsItsAlarm = (news: QueuedEvent, queue: EventQueue, now: number): boolean =>
+	news.level === 'info' &&
+	queue.some(
+		(alarm) =>
+			alarm.level !== 'info' &&
+			alarm.kind !== 'test' &&
+			isPending(alarm, now) &&
+			isAllClearOf(news, alarm) &&
+			(isHostAlarm(alarm) || alarm.code === news.code),
+	);
 
 /**
  * Whether this controller may send the event now. The controller that acted tries first. After a
  * failure the others go first, because their delivery path may work.
  */
-function maySend(
-	{ state, kind, sender, tries, next_try }: QueuedEvent,
-	{ self, now }: CycleStamp,
-): boolean {
-	if (state !== 'due') return false;
+function maySend(event: QueuedEvent, { self, now }: CycleStamp): boolean {
+	const { kind, sender, tries, next_try } = event;
+	if (!isPending(event, now)) return false;
 	if (kind === 'test') return sender === self && tries === 0;
 	const hasTurn = (sender === self) === (tries === 0);
 	const isFromWrongClock = next_try - now > 2 * eventLimits.maxRetryMs;
@@ -28,11 +50,12 @@ function maySend(
  */
 export function nextEventWithLease(queue: EventQueue, stamp: CycleStamp): QueuedEvent | null {
 	const [next] = queue
-		.filter((event) => maySend(event, stamp))
+		.filter((event) => maySend(event, stamp) && !awaitsItsAlarm(event, queue, stamp.now))
 		.sort((a, b) => a.tries - b.tries || severityRank(a) - severityRank(b));
 	if (!next) return null;
 	return {
 		...next,
+		state: 'due',
 		sender: stamp.self,
 		tries: next.tries + 1,
 		next_try: stamp.now + eventLimits.leaseMs,
@@ -43,8 +66,8 @@ export function nextEventWithLease(queue: EventQueue, stamp: CycleStamp): Queued
 export function eventAfterTry(event: QueuedEvent, error: string | null, now: number): QueuedEvent {
 	const { parts, ...withoutParts } = event;
 	if (error === null) return { ...withoutParts, state: 'sent', text: '', fix: null, error };
-	const { maxTries, firstRetryMs, maxRetryMs } = eventLimits;
-	const state = event.tries >= maxTries || event.kind === 'test' ? 'lost' : 'due';
+	const { firstRetryMs, maxRetryMs } = eventLimits;
+	const state = isObsolete(event, now) || event.kind === 'test' ? 'lost' : 'due';
 	const delayMs = Math.min(maxRetryMs, firstRetryMs * 2 ** (event.tries - 1));
 	return { ...event, state, error, next_try: now + delayMs };
 }

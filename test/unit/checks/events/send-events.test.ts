@@ -5,7 +5,6 @@ import { test } from 'node:test';
 import { outboxCodec } from '#checks/events/codecs/outbox.ts';
 import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
 import type { EventObservation } from '#checks/events/decide/observation.ts';
-import { eventLimits } from '#checks/events/decide/outbox-limits.ts';
 import { readEventVms } from '#checks/events/event-vms.ts';
 import { queueAndSendEvents, type UpdateQueue } from '#checks/events/send-events.ts';
 import { parseOutbox } from '#checks/events/stored-outbox.ts';
@@ -141,7 +140,9 @@ function openOutbox(answer: (event: QueuedEvent) => string | null = () => null) 
 		}
 		return queue;
 	};
-	return { tried, runFor };
+	const change = (changes: Partial<QueuedEvent>) =>
+		update((events) => events.map((event) => ({ ...event, ...changes })));
+	return { tried, runFor, change };
 }
 
 test('an outage of Masakari has one all-clear, and a short one has no event', async () => {
@@ -179,19 +180,65 @@ test("a controller's problem is sent only if it persists", async () => {
 	assert.equal(tried.length, 1);
 });
 
-test('the controller that acted tries first, then they take turns, and a lost event is reported', async () => {
+test('the controller that acted tries first, then they take turns, and news that is a day old is reported as lost', async () => {
 	const { tried, runFor } = openOutbox(() => 'failed');
 	await runFor(10, notifiedWorld({ attempt: { ...finished.attempt, controller: 'c1' } }));
-	const queue = await runFor(3 * 3600, {});
+	const queue = await runFor(25 * 3600, {});
 	assert.deepEqual(
 		tried.slice(0, 3).map(({ sender }) => sender),
 		['c1', 'c2', 'c1'],
 	);
-	assert.equal(tried.length, eventLimits.maxTries);
 	assert.deepEqual(
 		unsentEventFindings(queue).map(({ why }) => 'lost' in why && why.lost),
 		[true],
 	);
+});
+
+/** Returns an outbox whose receiver is away until `repair` is called, and the kinds that it has got. */
+function openBrokenOutbox() {
+	const received: string[] = [];
+	let isAway = true;
+	const outbox = openOutbox(({ kind }) => {
+		if (isAway) return 'no answer';
+		received.push(kind);
+		return null;
+	});
+	const repair = () => {
+		isAway = false;
+	};
+	return { ...outbox, received, repair };
+}
+
+const heldHost = { ...dead, masakari: masakariOf([]) };
+
+for (const [kind, spec, end] of [
+	['host-waits', heldHost, 'host-back'],
+	['controller-fails', withoutMasakari, 'controller-back'],
+] as const) {
+	test(`${kind} is not given up while its cause lasts, however long the receiver is away`, async () => {
+		const { runFor, received, repair } = openBrokenOutbox();
+		await runFor(25 * 3600, spec);
+		repair();
+		await runFor(630, spec);
+		assert.deepEqual(received, [kind]);
+	});
+
+	test(`${end} does not overtake an alert that waits for its next try`, async () => {
+		const { runFor, received, repair } = openBrokenOutbox();
+		await runFor(1500, spec);
+		repair();
+		await runFor(900, {});
+		assert.deepEqual(received, [kind, end]);
+	});
+}
+
+test('an alert that is stored as lost is sent while its cause lasts', async () => {
+	const { runFor, received, repair, change } = openBrokenOutbox();
+	await runFor(300, heldHost);
+	await change({ state: 'lost', tries: 20 });
+	repair();
+	await runFor(630, heldHost);
+	assert.deepEqual(received, ['host-waits']);
 });
 
 test('an event whose sender dies is sent again, with the same id', async () => {
