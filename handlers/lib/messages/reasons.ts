@@ -13,6 +13,7 @@ import {
 	networksText,
 	shellQuote,
 	vmFaultText,
+	vmNamesText,
 	vmNameText,
 } from './text.ts';
 
@@ -125,6 +126,7 @@ export const reasons = {
 	noForecast: 'the check hostmonitor-room has no current list of VMs',
 	vmsOmitted: (host: string) =>
 		`Nova has left VMs out of its list of ${host}. Check that its cells are up`,
+	noHostIsUp: 'Nova has every nova-compute down, as when RabbitMQ is away',
 	noServices: 'Nova lists no compute service. Check that its cells are up',
 	serviceUnknown: 'Nova does not report whether it is still out of service',
 	inServiceAgain: 'Nova may schedule VMs to it, or its forced_down was withdrawn',
@@ -152,6 +154,12 @@ export const reasons = {
 		'its nova-compute sends no heartbeats to Nova. Check that it is running, and reaches RabbitMQ.',
 	oldCopies: (count: number) =>
 		`its nova-compute has yet to clean up after ${countText(count, 'evacuated VM')}. It does that when it starts: if this lasts, restart it.`,
+	restartRemovesGuests: (names: readonly string[]) =>
+		`Nova has unfinished evacuations of VMs that run there, so the next start of its nova-compute removes their guests, and can erase their local disks: ${vmNamesText(names)}.`,
+	drainBeforeRestart: (host: { readonly name: string }) =>
+		`To move them away, run: ${fixes.drain(host)}. Only once they have left, restart its nova-compute, run: ${fixes.clearMaintenance(host)}, and run this command again.`,
+	stopBeforeRestart:
+		'They cannot be migrated, because the host also has old copies of evacuated VMs. Save their local disks, if they have any. Only then restart its nova-compute, run this command again, and reboot those VMs hard.',
 	segmentInUse:
 		'Masakari changes no host of a segment while it is working on a notification of that segment.',
 	changeNotShown: 'Nova has accepted the change, but does not show it yet.',

@@ -66,11 +66,10 @@ async function readNextStep(
 		evacuations: evacuations.value,
 	};
 	const step = nextReturnStep(returning);
-	// The host's VMs can only end the wait for an open record, so their listing delays no other step.
-	if (step.kind !== 'wait' || !evacuations.value.some(isOpenEvacuation)) return step;
+	// A failed listing must not delay the end of a maintenance in Masakari, which protects the host again.
+	if (step.kind === 'end-maintenance' || !evacuations.value.some(isOpenEvacuation)) return step;
 	const vms = await readAllVms(host.name, nova);
-	if (!vms.ok) return stepAfterError(vms);
-	return nextReturnStep({ ...returning, vmsOnHost: vms.value.map(({ id }) => id) });
+	return vms.ok ? nextReturnStep({ ...returning, vmsOnHost: vms.value }) : stepAfterError(vms);
 }
 
 /** Whether there is a baseline from before the host's last recovery. */

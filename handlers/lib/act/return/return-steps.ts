@@ -7,7 +7,7 @@
 
 import { disabledByOperator } from '../../decide/host/disabled.ts';
 import { isComputeAlive } from '../../decide/host/heartbeats.ts';
-import { countOldCopies, countUnfinishedCleanUps } from '../../decide/incident/evacuations.ts';
+import { countOldCopies, vmsWithOpenRecord } from '../../decide/incident/evacuations.ts';
 import {
 	awaitsReturnToService,
 	lastClosedIncident,
@@ -17,8 +17,9 @@ import { fixes } from '../../messages/text.ts';
 import type { Baseline, Heartbeats } from '../../model/annotations.ts';
 import { isDrainReason } from '../../model/drain.ts';
 import { hostOfRecord } from '../../model/history.ts';
-import type { ComputeService, Evacuation, SegmentHost } from '../../model/openstack.ts';
+import type { ComputeService, Evacuation, SegmentHost, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
+import { hasIdleGuest, vmConditionOf } from '../../model/vm-condition.ts';
 import type { Stored } from '../../model/world.ts';
 
 /** What Nova and Masakari report of a host whose recovery is over. */
@@ -33,8 +34,8 @@ interface ReturningHost {
 	/** An operator has asked for the return. That also ends a drain which the host's failure has interrupted. */
 	readonly isByOperator?: boolean;
 	readonly evacuations: readonly Evacuation[];
-	/** The ids of the VMs that Nova has on the host. Without them, each open evacuation is waited for. */
-	readonly vmsOnHost?: readonly string[];
+	/** The VMs that Nova has on the host. They matter only if an evacuation is open. */
+	readonly vmsOnHost?: readonly Vm[];
 	readonly heartbeats?: Heartbeats | undefined;
 }
 
@@ -48,18 +49,52 @@ export type ReturnStep =
 	| { readonly kind: 'wait'; readonly why: string }
 	| { readonly kind: 'refuse'; readonly why: string; readonly remedy?: string };
 
+/** Returns the VMs that have a guest on the host, which the next start of its nova-compute would remove. */
+function endangeredVms({ evacuations, vmsOnHost = [] }: ReturningHost): Vm[] {
+	const open = vmsWithOpenRecord(evacuations);
+	const hasGuest = (vm: Vm) => vmConditionOf(vm) === 'running' || hasIdleGuest(vm);
+	return vmsOnHost.filter((vm) => open.has(vm.id) && hasGuest(vm));
+}
+
+const drainFirst = (vms: readonly Vm[], host: SegmentHost): ReturnStep => ({
+	kind: 'refuse',
+	why: reasons.restartRemovesGuests(vms.map(({ name }) => name)),
+	remedy: reasons.drainBeforeRestart(host),
+});
+
+/**
+ * Returns the step while nova-compute has yet to complete records of evacuations, or else null. Only its
+ * restart does that, so the VMs that the restart would cost their guests have to be migrated first.
+ */
+function cleanUpStep(returning: ReturningHost, service: ComputeService): ReturnStep | null {
+	const { host, evacuations } = returning;
+	const endangered = endangeredVms(returning);
+	if (endangered.length === 0) {
+		const count = countOldCopies(evacuations) || vmsWithOpenRecord(evacuations).size;
+		return count > 0 ? { kind: 'wait', why: reasons.oldCopies(count) } : null;
+	}
+	if (!service.isForcedDown) return drainFirst(endangered, host);
+	// Nova migrates no VM off a host that is forced down, and does not clear that flag beside an old copy.
+	const ofOthers = evacuations.filter(({ vm }) => !endangered.some(({ id }) => id === vm));
+	if (countOldCopies(ofOthers) === 0) return { kind: 'force-up', service };
+	const why = reasons.restartRemovesGuests(endangered.map(({ name }) => name));
+	return { kind: 'refuse', why, remedy: reasons.stopBeforeRestart };
+}
+
 /**
  * Returns the next step for a host that is back. Nothing is changed until both changes are
  * allowed. A host that already gets VMs leaves its maintenance in any case, because until then its
  * next failure cannot be reported.
  */
 export function nextReturnStep(returning: ReturningHost): ReturnStep {
-	const { host, service, evacuations, vmsOnHost = [], before, heartbeats } = returning;
+	const { host, service, evacuations, before, heartbeats } = returning;
 	if (service === null) return { kind: 'wait', why: reasons.computeUnlisted };
 	// A reserved host stays disabled, whoever has disabled it, or it would fill up with new VMs.
 	const mayGetVms = service?.isEnabled || (host.reserved && !host.on_maintenance);
 	if (service === undefined || (mayGetVms && !service.isForcedDown)) {
-		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
+		if (host.on_maintenance) return { kind: 'end-maintenance' };
+		const endangered = endangeredVms(returning);
+		return endangered.length > 0 ? drainFirst(endangered, host) : { kind: 'done' };
 	}
 	const disabled = !host.reserved && disabledByOperator(service, before);
 	const isDrained = !!disabled && isDrainReason(disabled.reason);
@@ -78,8 +113,8 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 		return { kind: 'refuse', why: reasons.baselineUnknown };
 	if (!isComputeAlive(service, heartbeats))
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
-	const toCleanUp = countOldCopies(evacuations) || countUnfinishedCleanUps(evacuations, vmsOnHost);
-	if (toCleanUp > 0) return { kind: 'wait', why: reasons.oldCopies(toCleanUp) };
+	const cleanUp = cleanUpStep(returning, service);
+	if (cleanUp) return cleanUp;
 	if (host.on_maintenance) return { kind: 'end-maintenance' };
 	return { kind: host.reserved ? 'force-up' : 'enable', service };
 }

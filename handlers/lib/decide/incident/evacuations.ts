@@ -159,19 +159,12 @@ export function countOldCopies(evacuations: readonly Evacuation[]): number {
 }
 
 /**
- * Counts the VMs that have left the host, and of which nova-compute has yet to complete an older record,
- * such as that of an attempt whose destination has died. The old copy of such a VM is gone. But at its next
- * start nova-compute removes the VM's guest once more, even if the VM has come back and runs there.
- *
- * A VM that is on the host does not count, because that start would do the harm now.
+ * Returns the ids of the VMs of which nova-compute has yet to complete a record, such as that of an attempt
+ * whose request was lost, or whose destination has died. At its next start nova-compute removes the guest of
+ * such a VM, even if the VM has never left, or has come back, and runs there.
  */
-export function countUnfinishedCleanUps(
-	evacuations: readonly Evacuation[],
-	vmsOnHost: readonly string[],
-): number {
-	const withOpenRecord = new Set(evacuations.filter(isOpenEvacuation).map(({ vm }) => vm));
-	return withOpenRecord.difference(new Set(vmsOnHost)).size;
-}
+export const vmsWithOpenRecord = (evacuations: readonly Evacuation[]): Set<string> =>
+	new Set(evacuations.filter(isOpenEvacuation).map(({ vm }) => vm));
 
 /** Whether a VM has moved, and nova-compute has completed no later record of it since. */
 export function hasMoveWithoutCleanUp(evacuations: readonly Evacuation[]): boolean {

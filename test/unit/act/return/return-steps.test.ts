@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { mayAutoReturn, nextReturnStep } from '#core/act/return/return-steps.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import type { ClosedIncident } from '#core/model/incident.ts';
-import type { ComputeService, Evacuation } from '#core/model/openstack.ts';
+import type { ComputeService, Evacuation, Vm } from '#core/model/openstack.ts';
 import { decideBaseline } from '#core/vms/decide/baseline.ts';
 import {
 	failedHostState,
@@ -28,11 +28,14 @@ const disabled: ComputeService = {
 const inService = { ...disabled, isForcedDown: false, isEnabled: true, disabledReason: null };
 const alive = { updated_at: now, flags: '', after: 0, received: 1, missed: 0, witnesses: {} };
 const moved = (status: string): Evacuation => ({ id: 1, vm: 'vm-1', status, to: 'n2' });
+const running: Vm = { id: 'vm-1', name: 'web', status: 'ACTIVE', power: 'running', fault: null };
+const lostRequest = [moved('completed'), moved('accepted')];
+const losesGuest = `refuse: ${reasons.restartRemovesGuests(['web'])}`;
 
 interface CaseInput {
 	readonly service?: Partial<ComputeService> | null;
 	readonly evacuations?: readonly Evacuation[];
-	readonly vmsOnHost?: readonly string[];
+	readonly vmsOnHost?: readonly Vm[];
 	readonly on_maintenance?: boolean;
 	readonly reserved?: true;
 	readonly beats?: Partial<typeof alive>;
@@ -67,9 +70,33 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 		`wait: ${reasons.oldCopies(1)}`,
 	],
 	[
-		'a host does not wait for the open record of a VM that is on it, which a restart would stop',
-		{ evacuations: [moved('completed'), moved('accepted')], vmsOnHost: [moved('accepted').vm] },
-		'end-maintenance',
+		'a host waits for the open record of a VM that is down on it',
+		{ evacuations: lostRequest, vmsOnHost: [{ ...running, status: 'ERROR' }] },
+		`wait: ${reasons.oldCopies(1)}`,
+	],
+	[
+		'a host that runs a VM with an open record is forced up, so that it can be drained',
+		{ evacuations: lostRequest, vmsOnHost: [running] },
+		'force-up',
+	],
+	[
+		'such a host is then refused, and is not told to restart its nova-compute first',
+		{
+			evacuations: lostRequest,
+			vmsOnHost: [running],
+			service: { isForcedDown: false, isUp: true },
+		},
+		losesGuest,
+	],
+	[
+		'such a host stays forced down while it has an old copy of another VM',
+		{ evacuations: [...lostRequest, { ...moved('done'), vm: 'vm-2' }], vmsOnHost: [running] },
+		losesGuest,
+	],
+	[
+		'such a host does not pass for being in service after it was enabled by hand',
+		{ evacuations: lostRequest, vmsOnHost: [running], service: inService, on_maintenance: false },
+		losesGuest,
 	],
 	[
 		'a host that has missed a heartbeat waits',
