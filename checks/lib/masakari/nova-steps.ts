@@ -22,22 +22,29 @@ import { trackVms } from '#core/vms/track/track-vms.ts';
 import { forgetUnseenHosts } from '../publish-findings.ts';
 import { publishedUnseenHosts, queueFindings } from '../report/findings/vms/queue-findings.ts';
 
-/** Lifts the blocks that the cycles could not because Nova is slow, updates all lists of VMs, and starts VMs for `start_vms`. */
-async function liftBlocksAndStartVms(current: Plan, patient: Context): Promise<void> {
+/**
+ * Lifts the blocks that the cycles could not because Nova is slow, updates all lists of VMs, and starts VMs for
+ * `start_vms`. Returns why Nova keeps the search for stopped VMs from its end, if it does.
+ */
+async function liftBlocksAndStartVms(current: Plan, patient: Context): Promise<string | null> {
 	const { world, steps } = current;
 	const { vmRequestStartSeconds, novaStepsSeconds } = checkLimits.masakari;
 	const forVms = {
 		...patient,
 		requestStartDeadline: patient.clock.uptime() + vmRequestStartSeconds,
 	};
+	let sweepError: string | null = null;
 	const work = [
 		...stepsOf(steps, 'unblock').map(({ host }) => liftBlock(host, world.stored, patient)),
 		// The check `fencing` would notice a lost block only within five minutes.
 		readListedBlocks(world.stored.annotations.blocked, patient),
 		trackVms(current, forVms, 'all'),
-		sweepForStoppedVms(world, forVms),
+		sweepForStoppedVms(world, forVms).then((error) => {
+			sweepError = error;
+		}),
 	];
 	await waitAtMost(novaStepsSeconds * 1000, Promise.allSettled(work), patient.clock);
+	return sweepError;
 }
 
 /**
@@ -99,9 +106,9 @@ export async function takeNovaSteps(current: Plan, context: Context) {
 		requestStartDeadline: context.clock.uptime() + 1,
 	};
 	const giveUpAt = context.clock.uptime() + checkLimits.masakari.novaStepsSeconds;
-	const [observed] = await Promise.all([
+	const [observed, sweepError] = await Promise.all([
 		deleteQueuesAndRecordOldCopies(current.world, giveUpAt, patient, context),
 		liftBlocksAndStartVms(current, patient),
 	]);
-	return observed;
+	return { ...observed, sweepError };
 }

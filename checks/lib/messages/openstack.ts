@@ -258,8 +258,9 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 	}),
 	'nova-unreadable': () => ({
 		summary: 'Nova cannot be queried',
-		outlook: 'Evacuations may start late or be held, and heartbeats cannot stop a needless one.',
-		next: "check Keystone, Nova's API and hostmonitor's credentials.",
+		outlook:
+			'VMs that are down may go unseen. Evacuations may start late or be held, and heartbeats cannot stop a needless one.',
+		next: "check Keystone, Nova's API, cells and message bus, and hostmonitor's credentials.",
 	}),
 	'vms-unlisted': ({ of }) => ({
 		summary: `Nova did not list the VMs of ${of}`,

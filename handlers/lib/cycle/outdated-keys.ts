@@ -14,7 +14,6 @@ import { vmListOf } from '../model/stored-vm-lists.ts';
 import { timersMs } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { isVmListNeeded } from '../vms/decide/lifecycle.ts';
-import { isSweepOver } from '../vms/decide/sweep.ts';
 
 /**
  * The command `forget` marks a host as retired for this long. If the host is still in its Masakari
@@ -97,8 +96,6 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			'maintenance-vms',
 			(_, host) => evaluateHost(host, world).maintenance !== null,
 		),
-		// The search in Nova for VMs that were stopped while no controller observed the hosts.
-		...outdatedOfKind('vm-sweep', (sweep) => !isSweepOver(sweep, now)),
 		// An operator's declaration that the host is off. The command writes it just before its
 		// `recover` override, so a new one is kept even without that override.
 		...outdatedOfKind(

@@ -91,21 +91,25 @@ export const isStoppedOrBroken = (vm: ShownVm): boolean =>
 	['stopping', 'stopped', 'broken'].includes(vmConditionOf(vm));
 
 /**
- * Whether a VM on a failed host was running, and so has to run again. Masakari stops all other VMs,
- * or leaves them in ERROR. A task says nothing, because that host has not carried it out.
+ * Whether a VM on a failed host was running, and so has to run again. Its power state shows that whatever
+ * its status is: a failed migration or rebuild leaves a guest that serves in `ERROR`. Only the guest of a
+ * rescue does not count. A task says nothing, because that host has not carried it out.
  */
 export function wasRunning({ status, power }: ShownVm): boolean {
 	const meaning = byStatus.get(status);
-	if (meaning === undefined) return power === 'running';
+	if (power === 'running') return meaning !== 'paused' && meaning !== 'deleted';
 	// A stopped VM can be resized too.
 	if (meaning === 'by-power') return status === 'ACTIVE' || power !== 'shut-down';
 	return meaning === 'moving' || (meaning === 'starting' && status !== 'BUILD');
 }
 
-/** Whether a VM has a guest, although it is paused, in rescue or in ERROR. */
+export const runsInError = ({ status, power }: ShownVm): boolean =>
+	status === 'ERROR' && power === 'running';
+
+/** Whether a VM has a guest that does not serve, because it is paused or in rescue. */
 export function hasIdleGuest({ status, power }: ShownVm): boolean {
 	if (byStatus.get(status) === 'paused') return power !== 'shut-down' && power !== 'no-guest';
-	return status === 'ERROR' && (power === 'running' || power === 'paused');
+	return status === 'ERROR' && power === 'paused';
 }
 
 /** Whether a VM has a disk that is no volume, or Nova has not shown the VM. A swap disk holds no data. */

@@ -259,6 +259,13 @@ export type MissingReserves = Annotations['no-spare'][string]['value'];
 export const storedMissingReserves = ({ annotations }: Stored): MissingReserves =>
 	annotations['no-spare']['masakari']?.value ?? { version: 1, segments: [] };
 
+/**
+ * Whether Nova has ever listed its services to a controller. The first such answer stores the record of
+ * heartbeats, and a controller that has had an answer stores it again after a loss of KV.
+ */
+export const hasNovaEverAnswered = ({ annotations }: Stored): boolean =>
+	Object.keys(annotations.heartbeats).length > 0;
+
 export const pausesInForce = ({ stored, now }: Pick<World, 'stored' | 'now'>): Override[] =>
 	Object.values(stored.paused?.value.pauses ?? {}).filter((pause) => isInForce(pause, now));
 

@@ -49,7 +49,7 @@ export async function readServices(
 export function servicesOfHosts(
 	all: readonly ComputeService[],
 	world: Pick<World, 'reads' | 'stored'>,
-): ComputeServices {
+): Extract<ComputeServices, { ok: true }> {
 	const byName = servicesByName(all, world.stored);
 	return { ok: true, byHost: rekeyByHost(byName, hostsOfConsul(world)), all };
 }
@@ -67,7 +67,7 @@ function omissionIn(
 		: { ok: false, error: reasons.vmsOmitted(host) };
 }
 
-const isServerError = ({ status = 500 }: NovaFailure): boolean => status >= 500;
+export const isServerError = ({ status = 500 }: NovaFailure): boolean => status >= 500;
 
 /**
  * Returns why a list of a host's VMs cannot be believed, or null if it can. Nova leaves out the VMs of

@@ -41,7 +41,7 @@ export function openNovaApi(
 		const result = await process
 			.effect(
 				(): NovaResult<T> =>
-					isReached() ? answer() : { ok: false, error: 'Nova: 503', status: 503 },
+					!isReached() ? refusal(503) : nova.refusesCredential ? refusal(401) : answer(),
 			)
 			.catch(() => ({ ok: false, error: 'no answer' }) as const);
 		if (answerSeconds > 0) await process.sleep(Math.min(answerSeconds, timeoutSeconds));

@@ -86,6 +86,10 @@ export class VirtualNova {
 	clockErrorSeconds = 0;
 	/** Its API answers 503: to all, or to these controllers. */
 	isAway = false;
+	/** It answers 401 to hostmonitor. Masakari has its own user, and is served. */
+	refusesCredential = false;
+	/** Their nova-compute does not start for now. */
+	readonly hostsWithLateCompute = new Set<string>();
 	/** False for a credential whose access rules let it neither read the action log nor start a VM. */
 	allowsVmActions = true;
 	/** By host that is down, whether the capacity forecast has its VMs fit elsewhere. Null without a forecast. */
@@ -317,7 +321,7 @@ export class VirtualNova {
 	startCompute(host: string): void {
 		const { journal } = this.cloud;
 		const machine = this.cloud.machine(host);
-		if (!this.#reachesBroker(host)) {
+		if (!this.#reachesBroker(host) || this.hostsWithLateCompute.has(host)) {
 			machine.later(10, () => this.startCompute(host));
 			return;
 		}

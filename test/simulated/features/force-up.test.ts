@@ -2,10 +2,13 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { drain } from '#cli/operate/drain/command.ts';
+import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { pause } from '#cli/operate/overrides/pause.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { returnHost } from '#cli/operate/return/command.ts';
 import { status } from '#cli/operate/status/command.ts';
+import { requestOnVm } from '#cli/simulator/vm-requests.ts';
 import { startCloud } from './operated-cloud.ts';
 
 type Story = Awaited<ReturnType<typeof startCloud>>;
@@ -76,4 +79,31 @@ test('a host that is powered off again stays forced down, and is evacuated', asy
 	const { cloud, own } = await bootsDuringWait({});
 	assert.ok(cloud.nova.serviceOf('n01').flags.isForcedDown);
 	assert.ok(own.every(({ host, copies }) => host !== 'n01' && copies.size === 1));
+});
+
+test('after lost evacuations, the steps of return lead to a nova-compute whose restart removes no guest', async () => {
+	const { cloud, run, wait, own, copies } = await startCloud({ fencing: 'verify' });
+	const { nova } = cloud;
+	nova.hostsWithHangingEvacuations.add('n01');
+	cloud.machine('n01').enter('off');
+	await wait(1200);
+	nova.hostsWithHangingEvacuations.clear();
+	cloud.machine('n01').enter('booting');
+	await wait(400);
+	for (const vm of own) requestOnVm(nova, vm, 'resetState', 'admin');
+	assert.ok((await run(restartVms, 'n01')).ok);
+	await wait(1200);
+	assert.match((await run(status)).text, /WARNING +n01 came back.*hostmonitor return n01/s);
+
+	const refused = await run(returnHost, 'n01');
+	assert.ok(!refused.ok);
+	assert.match(
+		refused.text,
+		/removes their guests.*vm1.*hostmonitor drain n01.*Only once they have left/s,
+	);
+	assert.ok((await run(drain, 'n01 --reason records')).ok);
+	nova.startCompute('n01');
+	assert.ok((await run(maintenance, '--clear n01')).ok);
+	assert.ok((await run(returnHost, 'n01')).ok);
+	assert.deepEqual([copies(), nova.evacuations.filter((one) => one.isAbandoned)], [[1, 1], []]);
 });

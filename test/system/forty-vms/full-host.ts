@@ -16,7 +16,7 @@ const specialVms: Readonly<Record<string, readonly [Request, string]>> = {
 const plainVms: Readonly<Record<string, Project>> = { web: 'shop', db: 'bank', wiki: 'school' };
 
 /** A failure stops these, and only their owners can tell what should become of them. */
-export const pausedVms = ['is-paused', 'is-rescued', 'is-in-error'];
+export const pausedVms = ['is-paused', 'is-rescued'];
 export const idleVms = ['is-stopped', 'is-suspended', ...pausedVms];
 
 export const untilBooted = (lab: Lab, count: number) =>

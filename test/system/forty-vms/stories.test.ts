@@ -111,7 +111,7 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 		const { ok, text } = await lab.run('restart-vms', ['--is-off']);
 		await t.test('afterwards it counts each evacuation that has worked', async () => {
 			assert.ok(ok, text);
-			assert.match(text, /^33 of 33 VMs run again/m);
+			assert.match(text, /^34 of 34 VMs run again/m);
 			await assertOneMoverAtATime(lab);
 		});
 		await t.test('it revives no VM that its owner has stopped or deleted', () =>
@@ -145,9 +145,9 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 				assert.deepEqual(pagesOf(lab), []);
 			},
 		);
-		const left = [...idleVms, 'web-1', 'is-resized'];
+		const left = [...idleVms, 'web-1', 'is-resized', 'is-in-error'];
 		await t.test(
-			'after a crash, the page counts only the VM that start_vms cannot start',
+			'after a crash, the page counts only the VMs that start_vms must not start',
 			async () => {
 				await reboot();
 				await lab.until(
@@ -155,17 +155,17 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 					async () => (await readStoppedNames(lab)).length <= left.length,
 				);
 				const { text } = await lab.until('the page', () => pagesOf(lab)[0]);
-				assertNames(text, ['1 VM stopped', 'is-resized']);
+				assertNames(text, ['2 VMs stopped', 'is-resized', 'is-in-error']);
 				assertNames((await lab.run('vms')).text, pausedVms);
 				await assertAllRunExcept(lab, left);
 			},
 		);
-		await t.test('the next crash pages, although that VM is still down', async () => {
-			await lab.until('one VM down', async () => downVmsOf(await lab.readList()).length === 1);
+		await t.test('the next crash pages, although those VMs are still down', async () => {
+			await lab.until('two VMs down', async () => downVmsOf(await lab.readList()).length === 2);
 			await reboot();
 			assert.match(
 				(await lab.until('a second page', () => pagesOf(lab)[1])).text,
-				/34 VMs stopped/,
+				/35 VMs stopped/,
 			);
 		});
 		await t.test('the operator starts one project first, and leaves one VM out', async () => {

@@ -33,7 +33,8 @@ function endOf({ state, on }: ListedVm, last: DowntimeEnd | undefined, seenAt: E
 }
 
 function showsStop(vm: ListedVm, list: VmList): boolean {
-	if (vm.status === 'ERROR' || ['stopped', 'moving', 'starting'].includes(vm.state)) return true;
+	const isBroken = vm.status === 'ERROR' && !vm.ran_in_error;
+	if (isBroken || ['stopped', 'moving', 'starting'].includes(vm.state)) return true;
 	// Without a record of an evacuation, a VM on another host may have been migrated live.
 	if (vm.state === 'running') return vm.on !== undefined && list.moves !== undefined;
 	// Its owner has given it up while its host was down.

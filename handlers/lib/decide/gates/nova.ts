@@ -8,14 +8,19 @@ import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import { isEvacuationOver, isFencedInStorm } from '../../model/incident.ts';
 import { downVmsOn, vmListOf } from '../../model/stored-vm-lists.ts';
-import type { HostFacts, PlanContext, SharedWorld, World } from '../../model/world.ts';
+import {
+	type HostFacts,
+	hasNovaEverAnswered,
+	type PlanContext,
+	type SharedWorld,
+	type World,
+} from '../../model/world.ts';
 import { isVerifyingForceDown } from '../fencing/compute-service.ts';
 import {
 	hasMissedHeartbeats,
 	hasNoOtherHostUp,
 	hasRecentHeartbeat,
 	shouldBeSilent,
-	storedHeartbeats,
 } from '../host/heartbeats.ts';
 import { mayHaveBeenListed } from '../host/listed-by-nova.ts';
 import { isEvacuated } from '../host/out-of-service.ts';
@@ -135,9 +140,8 @@ export function novaHold({ host }: HostFacts, world: SharedWorld): Cause | null 
 		return hasNoOtherHostUp(host, services.byHost, shared.nova())
 			? { kind: 'nova-has-no-host' }
 			: null;
-	// Heartbeats are stored in KV once Nova has answered for the first time.
 	const isAway =
-		shared.controllersWithoutNova().includes(world.self) && storedHeartbeats(stored) !== undefined;
+		shared.controllersWithoutNova().includes(world.self) && hasNovaEverAnswered(stored);
 	return isAway ? { kind: 'nova-away', error: services.error } : null;
 }
 

@@ -24,7 +24,10 @@ export function vmsToEvacuate(host: string, world: World): ListedVm[] {
 	const incident = stored.incidents[host]?.value;
 	if (!settings.evacuatesVms || incident?.state !== 'notified' || incident.forgotten) return [];
 	if (operatorsObjection(evaluateHost(host, world), world)) return [];
-	return downVmsOn(host, stored).filter(({ on }) => on === undefined);
+	// Nova starts a VM in ERROR that it evacuates.
+	return downVmsOn(host, stored).filter(
+		({ on, ran_in_error }) => on === undefined && !ran_in_error,
+	);
 }
 
 export const hasTriedTooLong = ({ auto_evacuation: last }: Incident, { now }: World): boolean =>

@@ -81,6 +81,7 @@ function objectionToVm(vm: ListedVm, list: VmList): StartObjection | null {
 	if (hasHadStrayGuest(id, list)) return 'stray-guest';
 	// The same goes for a live migration that the failure has interrupted.
 	if (list.migrations?.some((mark) => mark.id === id)) return 'needs-repair';
+	if (vm.ran_in_error) return 'needs-repair';
 	if (!isStoppedByOutage(vm)) return status === 'SHUTOFF' ? 'cause-unknown' : 'needs-repair';
 	if (status === 'SHUTOFF' && !on && !isHitByFailure(vm, list)) return 'cause-unknown';
 	return tries >= maxTries ? 'tries-used-up' : null;

@@ -7,7 +7,13 @@ import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { Incident, VmCount } from '../../model/incident.ts';
-import { awaitsListing, type ListedVm, mustRun, type VmList } from '../../model/vm-list.ts';
+import {
+	awaitsListing,
+	isStoppedAfterMove,
+	type ListedVm,
+	mustRun,
+	type VmList,
+} from '../../model/vm-list.ts';
 
 /** At most this many VMs are listed by name. */
 const maxNamedVms = 5;
@@ -43,13 +49,15 @@ export function countVms(list: VmList, incident: Incident, now: EpochMs): VmCoun
 	const stayed = running.filter(({ on }) => on === undefined).length;
 	const isLeft = (vm: ListedVm, cause: WhyLeft) =>
 		vm.state === 'left' && whyLeft(vm, incident) === cause;
-	const failed = vms.filter((vm) => vm.status === 'ERROR' || vm.fault || isLeft(vm, 'failed'));
+	const failed = vms.filter(
+		(vm) => vm.state !== 'running' && (vm.status === 'ERROR' || vm.fault || isLeft(vm, 'failed')),
+	);
 	const skipped = vms.filter((vm) => isLeft(vm, 'skipped'));
 	const why = [
-		...failed.map(({ name, fault, is_stopped_by_masakari }) =>
-			is_stopped_by_masakari
-				? reasons.vmStoppedByMasakari(name)
-				: reasons.vmFailed(name, fault ?? null),
+		...failed.map((vm) =>
+			isStoppedAfterMove(vm)
+				? reasons.vmStoppedByMasakari(vm.name)
+				: reasons.vmFailed(vm.name, vm.fault ?? null),
 		),
 		...skipped.map(({ name }) => reasons.vmSkipped(name)),
 	];

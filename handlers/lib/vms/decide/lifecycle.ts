@@ -14,6 +14,7 @@ import {
 import { isPlannedOutage } from '../../decide/host/probes.ts';
 import { failedAtMs, isSeenAlive, lastOutageStart, phaseOf } from '../../decide/host/state.ts';
 import { otherViews } from '../../decide/host/vote.ts';
+import { unreturnedIncident } from '../../decide/incident/return-to-service.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import {
 	failureTimeMs,
@@ -24,7 +25,6 @@ import {
 } from '../../model/incident.ts';
 import { addressIn } from '../../model/snapshot.ts';
 import {
-	downVmsOn,
 	mayHaveDownVms,
 	recoveryOf,
 	recoverySince,
@@ -324,20 +324,22 @@ export function isVmListNeeded(list: VmList, host: string, world: World): boolea
 	const isListed = Object.values(snapshots).some((each) => addressIn(each, host) !== undefined);
 	if (!isListed) return false;
 	if (list.queued_requests?.some(({ at }) => mayStillArrive(at, host, world))) return true;
-	const { back_at, running_at = 0, started_at = 0 } = list;
+	const { back_at, heard_at = now, running_at = 0, started_at = 0 } = list;
 	if (back_at === undefined || stored.incidents[host] || stored.annotations.blocked[host])
 		return true;
 	const record = recoveryOf(host, list, stored)?.record;
 	if (isEvacuating(record)) return true;
-	// A VM that is known to be down keeps the list for ever, or for a week if it is acknowledged.
-	// VMs in doubt keep it only for a day.
-	const isFollowed = awaitsListing(list)
-		? !list.is_unlistable
-		: isReadFrequently(list) || !!list.has_unread_queue;
+	// Only the list shows that our force-up has stopped an evacuation before any VM had left.
+	if (unreturnedIncident(host, stored)?.nova?.up_at !== undefined) return true;
+	// Only Nova's answer or an operator ends the question whether a VM runs. Acknowledged VMs stay for a week.
+	if (mayHaveDownVms(host, stored) || isReadFrequently(list)) return true;
+	const mayBeDown = downVmsOf(list).length > 0 || (awaitsListing(list) && !list.is_unlistable);
+	// A credential that may not read action logs never shows a replay. nova-compute takes its queue when it
+	// starts, so that search ends a day after its first heartbeat.
+	const mayShowReplay = !!list.has_unread_queue && now - heard_at < timersMs.followAfterReturn;
 	return (
-		downVmsOn(host, stored).length > 0 ||
-		(downVmsOf(list).length > 0 && now - back_at < timersMs.acknowledgedVms) ||
-		(isFollowed && now - back_at < timersMs.followAfterReturn) ||
+		(mayBeDown && now - back_at < timersMs.acknowledgedVms) ||
+		mayShowReplay ||
 		now - Math.max(back_at, running_at) < timersMs.lastPowerStateSync ||
 		now - started_at < timersMs.repeatedCrash
 	);

@@ -22,6 +22,7 @@ import type { Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
 	isStoppedOrBroken,
+	runsInError,
 	type VmCondition,
 	vmConditionOf,
 	wasRunning,
@@ -218,7 +219,10 @@ function judge(last: ListedVm, vm: Vm, isOnHost: boolean, evidence: Evidence): J
 	const wasDeleted =
 		last.state === 'deleted' && isStoppedOrBroken(vm) && !reading.logs.has(last.id);
 	const isDeleted = isOnHost && (cause === 'deletion' || wasDeleted);
-	return judges[isDeleted ? 'deleted' : vmConditionOf(vm)]({
+	// Its host may only have been cut off, and then still runs it. After a boot, Nova corrects its power state.
+	const isAsBefore = isOnHost && last.ran_in_error && runsInError(vm);
+	const condition = vmConditionOf(isAsBefore ? { ...vm, status: 'ACTIVE' } : vm);
+	return judges[isDeleted ? 'deleted' : condition]({
 		...evidence,
 		last,
 		vm,
@@ -308,6 +312,7 @@ export function withEvidence(last: ListedVm, onHost: Vm | undefined, evidence: E
 	const mayRunAgain = dropped_task && onHost && task && judgement.state === 'stopped-by-owner';
 	return {
 		...namedVmOf(vm),
+		...(last.ran_in_error && { ran_in_error: true }),
 		...(dropped_task && { dropped_task }),
 		...(mayRunAgain && { watched_until: last.watched_until ?? evidence.now }),
 		...(last.was_stopped && (!onHost || isStartRecent(evidence)) && { was_stopped: true }),

@@ -2,13 +2,15 @@
  * Finds the outages that no controller has seen, as when the whole site loses its power. After at
  * least half the controllers could not observe the hosts (an observation gap), or after a loss of
  * KV, a sweep searches Nova for VMs that have stopped since. If all VMs of a host have stopped,
- * that host has rebooted, and gets a list of VMs like any host that is back.
+ * that host has rebooted, and gets a list of VMs like any host that is back. So does a host whose
+ * nova-compute does not run, because Nova shows its VMs as they were before.
  */
 
 import type { EpochMs } from '../../base/time.ts';
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { liveViews } from '../../decide/host/state.ts';
 import { otherViews } from '../../decide/host/vote.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -24,10 +26,10 @@ import {
 	type VmList,
 	type VmSweep,
 } from '../../model/vm-list.ts';
-import type { World } from '../../model/world.ts';
+import { hasNovaEverAnswered, type World } from '../../model/world.ts';
 import { isReadFrequently, leftOverFrom } from './lifecycle.ts';
 import { namedVmOf } from './reading.ts';
-import { runningSweep } from './sweep.ts';
+import { storedSweep } from './sweep.ts';
 import { followsLossOfKv, lastHubGap, recentLossOfKv } from './unobserved.ts';
 
 /**
@@ -53,7 +55,7 @@ const isGapDatedByPeer = (world: World): boolean =>
 
 /** Returns the sweep that is to go on now, if any. A new gap prolongs it. */
 export function currentSweep(world: World): VmSweep | undefined {
-	const running = runningSweep(world);
+	const running = storedSweep(world);
 	const gap = sharedGap(world) ?? recentLossOfKv(world);
 	if (!gap) return running;
 	if (!running) {
@@ -68,30 +70,52 @@ export function currentSweep(world: World): VmSweep | undefined {
 }
 
 /**
- * What one run has achieved. `unanswered`: Nova has no host up, or a request has failed. `marker`
- * is the VM after which the next run goes on reading Nova's pages.
+ * What one run has achieved. `unanswered`: Nova could not show all stopped VMs. `marker` is the VM after
+ * which the next run goes on reading Nova's pages.
  */
 export type SweepProgress =
-	| { readonly kind: 'unanswered' | 'refused' }
+	| { readonly kind: 'unanswered'; readonly error: string }
 	| { readonly kind: 'read'; readonly marker?: string | undefined; readonly hasFoundHost: boolean };
 
 /**
- * Returns the sweep after a run. Its end is put off whenever it finds another host, or Nova does
- * not answer.
+ * Returns the sweep after a run, or null if it is over. Only a run that has read all pages ends it, once Nova
+ * has shown no further host for `lastPowerStateSync`. A Nova that has never answered us is not waited for.
  */
-export function withSweepProgress(last: VmSweep, progress: SweepProgress, now: EpochMs): VmSweep {
+export function withSweepProgress(
+	last: VmSweep,
+	progress: SweepProgress,
+	{ stored, now }: Pick<World, 'stored' | 'now'>,
+): VmSweep | null {
 	// Nova refuses the marker of a VM that no longer exists, so a failed run starts over.
-	const { marker: _, until, ...sweep } = last;
-	const later = now + timersMs.lastPowerStateSync;
-	if (progress.kind !== 'read')
-		return progress.kind === 'refused' ? { ...sweep, until: until ?? later } : sweep;
-	const { marker, hasFoundHost } = progress;
-	return { ...sweep, until: (!hasFoundHost && until) || later, ...(marker && { marker }) };
+	const { marker: _, until: lastUntil, ...sweep } = last;
+	if (progress.kind === 'unanswered' && hasNovaEverAnswered(stored)) return sweep;
+	const { marker, hasFoundHost } = progress.kind === 'read' ? progress : {};
+	const until = (!hasFoundHost && lastUntil) || now + timersMs.lastPowerStateSync;
+	return now >= until && !marker ? null : { ...sweep, until, ...(marker && { marker }) };
+}
+
+/** `stopped_after` is earlier than the gap only if the controllers have booted, as after a power cut. */
+export const haveControllersBooted = ({ at, stopped_after }: VmSweep): boolean =>
+	stopped_after < at;
+
+/**
+ * Whether a nova-compute that is still silent is late. The message bus often fails together with Consul, and
+ * a list for each host that is about to reconnect would only keep Nova busy.
+ */
+export function areSilentHostsLate(world: World): boolean {
+	const { ended = 0 } = lastHubGap(world) ?? recentLossOfKv(world) ?? {};
+	return world.now - ended >= timersMs.vmReadingAge;
+}
+
+/** Whether the host has no outage that gives it a list anyway. One unreadable network leaves its verdict undecided. */
+function isUp(host: string, world: World): boolean {
+	const { verdict, vector, incident } = evaluateHost(host, world);
+	return !incident && (verdict === 'none' || (verdict === 'undecided' && !isUpNowhere(vector)));
 }
 
 /**
  * Returns the time after which the stop of a VM on this host is explained by no list. Returns null
- * if the sweep has to leave the host alone: it is not healthy, or its list is still being read for
+ * if the sweep has to leave the host alone: it is down, or its list is still being read for
  * VMs that may be running.
  */
 export function unaccountedSince(host: string, sweep: VmSweep, world: World): EpochMs | null {
@@ -100,17 +124,22 @@ export function unaccountedSince(host: string, sweep: VmSweep, world: World): Ep
 	const { vms = [], back_at = 0, checked_at = 0, running_at = 0 } = list ?? {};
 	const isFollowed = list !== undefined && isReadFrequently(list);
 	if (isFollowed && vms.some((vm) => isUnsettled(vm) && vm.state !== 'stopped')) return null;
-	const { verdict, incident } = evaluateHost(host, world);
-	if (verdict !== 'none' || incident) return null;
+	if (!isUp(host, world)) return null;
 	return Math.max(sweep.stopped_after, back_at, isFollowed ? 0 : checked_at, running_at);
 }
 
-/**
- * Returns a new list for a host whose VMs show that it may have rebooted after `since`, or else
- * null.
- */
+/** A host that may have rebooted after `since`. `name` is its name in Nova. */
+export interface Suspect {
+	readonly host: string;
+	readonly name: string;
+	readonly since: EpochMs;
+	/** Nova has its service down, so the status of its VMs proves nothing. */
+	readonly isSilent?: boolean;
+}
+
+/** Returns a new list for a suspect whose VMs do not rule out a reboot, or else null. */
 export function listOfUnseenOutage(
-	{ host, name, since }: { readonly host: string; readonly name: string; readonly since: EpochMs },
+	{ host, name, since, isSilent }: Suspect,
 	onHost: readonly Vm[],
 	sweep: VmSweep,
 	world: World,
@@ -127,10 +156,10 @@ export function listOfUnseenOutage(
 	// A VM whose evacuation is stuck stays unchanged across a boot, because nova-compute skips it.
 	const running = evidence.filter((vm) => wasRunning(vm) && vmConditionOf(vm) !== 'moving');
 	const hasKeptRunning = running.some((vm) => !changed.includes(vm));
-	if (hasKeptRunning || !changed.some(isStoppedOrBroken)) return null;
-	// `stopped_after` is earlier than the gap only if the controllers have booted, as after a power cut.
-	// Otherwise a single stopped VM is weak evidence: its guest may have shut itself down.
-	const haveControllersBooted = sweep.stopped_after < sweep.at;
+	const hasStopped = !hasKeptRunning && changed.some(isStoppedOrBroken);
+	if (!hasStopped && !(isSilent && running.length > 0)) return null;
+	// Without a power cut, a single stopped VM is weak evidence: its guest may have shut itself down.
+	const isDoubtful = !haveControllersBooted(sweep) && (!hasStopped || changed.length < 2);
 	return {
 		version: 1,
 		name,
@@ -140,7 +169,7 @@ export function listOfUnseenOutage(
 		unconfirmed_since: afterGapMs(at, now),
 		...leftOverFrom(last, host, world),
 		...(evaluateHost(host, world).maintenance && { is_planned: true }),
-		...(!haveControllersBooted && changed.length < 2 && { is_doubtful: true }),
+		...(isDoubtful && { is_doubtful: true }),
 	};
 }
 
@@ -164,8 +193,7 @@ export function hasStartedUnseen(
 		return (
 			startedAt >= earliestNovaDateMs(list) && list.heard_at === undefined && !list.has_unread_queue
 		);
-	const { verdict, incident } = evaluateHost(host, world);
-	return verdict === 'none' && !incident;
+	return isUp(host, world);
 }
 
 /** Returns the list of such a host, if it has none. No VM on it is down: it serves to look for replayed requests. */

@@ -8,6 +8,7 @@ import {
 	awaitsStart,
 	hasIdleGuest,
 	isStoppedOrBroken,
+	runsInError,
 	vmConditionOf,
 	wasRunning,
 } from '../../model/vm-condition.ts';
@@ -39,20 +40,25 @@ import { strayGuestsAfter } from './stray-guests.ts';
 type ReadingWithoutLogs = Omit<VmReading, 'logs'>;
 
 /**
+ * Whether an evacuation of this outage may have put the VM into ERROR. That also happens to a VM that its
+ * owner had stopped, which the power state shows.
+ */
+const mayHaveFailedToMove = ({ status, power }: Vm, { recovery }: Circumstances): boolean =>
+	status === 'ERROR' && recovery !== 'none' && power !== 'shut-down';
+
+/**
  * Returns the VMs on the host that are added to its list. After the first reading, none is added
  * once Masakari was notified or the host is back, because a VM's status then no longer shows
  * whether it ran when the host failed.
  */
-function newVmsOn(list: VmList, onHost: readonly Vm[], { recovery }: Circumstances): Vm[] {
+function newVmsOn(list: VmList, onHost: readonly Vm[], circumstances: Circumstances): Vm[] {
 	const { at, vms, stopped_after = Infinity, back_at } = list;
 	const isFirstReading = awaitsListing(list);
-	if (!isFirstReading && (back_at !== undefined || recovery !== 'none')) return [];
-	// A VM in ERROR counts if an evacuation of this outage has failed. But that also happens to a VM
-	// that its owner had stopped, which the power state shows.
-	const isStoppedByOutage = ({ status, power, updatedAt }: Vm) =>
-		status === 'ERROR' && recovery !== 'none' && power !== 'shut-down'
-			? (updatedAt ?? at) >= at
-			: (updatedAt ?? 0) >= stopped_after;
+	if (!isFirstReading && (back_at !== undefined || circumstances.recovery !== 'none')) return [];
+	const isStoppedByOutage = (vm: Vm) =>
+		mayHaveFailedToMove(vm, circumstances)
+			? (vm.updatedAt ?? at) >= at
+			: (vm.updatedAt ?? 0) >= stopped_after;
 	// Nova accepts an owner's start or reboot of a VM whose host is down, and that VM should run from then on.
 	const isWanted = (vm: Vm) => wasRunning(vm) || (back_at === undefined && awaitsStart(vm));
 	const known = new Set(vms?.filter(isDown).map(({ id }) => id));
@@ -86,6 +92,8 @@ function withJoiningVms(
 		...newVmsOn(list, reading.onHost, circumstances),
 		...movedBeforeFirstReading(list, reading),
 	];
+	const isErrorOlder = (vm: Vm) =>
+		!mayHaveFailedToMove(vm, circumstances) || (vm.updatedAt ?? list.at) < list.at;
 	const listed = joining.map(
 		(vm): ListedVm => ({
 			id: vm.id,
@@ -93,6 +101,7 @@ function withJoiningVms(
 			state: 'left',
 			status: 'ACTIVE',
 			...(awaitsStart(vm) && { was_stopped: true }),
+			...(runsInError(vm) && isErrorOlder(vm) && { ran_in_error: true }),
 		}),
 	);
 	return lastOfEach([...(list.vms ?? []), ...listed]);
@@ -134,7 +143,7 @@ export function logsToRead(
 }
 
 /**
- * Returns the VMs that had a guest without serving: they were paused, in rescue or in ERROR. They
+ * Returns the VMs that had a guest without serving: they were paused or in rescue. They
  * are only named to operators, and marked once the outage has stopped them. A VM that runs again is
  * dropped.
  */

@@ -66,6 +66,7 @@ export function automaticSteps({ of, world, steps }: HostPlan): Step[] {
 	return steps.filter(
 		(step) =>
 			step.decision.kind === 'evacuate' &&
+			!step.vm.ran_in_error &&
 			!hasHadStrayGuest(step.vm.id, of.list) &&
 			!mayMeetReplay(step, world) &&
 			attemptsOf(step).filter(hasReachedDestination).length < maxFailedDestinations,

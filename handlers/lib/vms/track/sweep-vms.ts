@@ -5,23 +5,32 @@ import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { hostsOfConsul } from '../../decide/network/masakari-names.ts';
 import type { Nova } from '../../io/openstack/nova-client.ts';
 import type { NovaFailure } from '../../io/openstack/nova-result.ts';
-import { putAnnotation, readStored } from '../../kv/store.ts';
+import { deleteAnnotation, putAnnotation, readStored } from '../../kv/store.ts';
+import { reasons } from '../../messages/reasons.ts';
 import { rekeyByHost } from '../../model/host-match.ts';
 import { hostIdOf } from '../../model/names.ts';
-import { type Migration, stoppedStatuses, type Vm } from '../../model/openstack.ts';
+import {
+	type ComputeService,
+	type Migration,
+	stoppedStatuses,
+	type Vm,
+} from '../../model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { VmSweep } from '../../model/vm-list.ts';
-import { isSameJson, type World } from '../../model/world.ts';
-import { failureReasonOf, readAllVms } from '../../observe/nova.ts';
-import { storedSweep, sweepKey } from '../decide/sweep.ts';
+import { hasNovaEverAnswered, isSameJson, type World } from '../../model/world.ts';
+import { isServerError, readAllVms, servicesOfHosts } from '../../observe/nova.ts';
+import { sweepKey } from '../decide/sweep.ts';
 import { followsLossOfKv } from '../decide/unobserved.ts';
 import {
+	areSilentHostsLate,
 	currentSweep,
 	hasStartedUnseen,
+	haveControllersBooted,
 	listOfUnseenOutage,
 	listOfUnseenStart,
+	type Suspect,
 	type SweepProgress,
 	unaccountedSince,
 	withSweepProgress,
@@ -49,7 +58,7 @@ function suspectsAmong(vms: readonly Vm[], sweep: VmSweep, world: World) {
  */
 function interruptedHostsIn(records: readonly Migration[], sweep: VmSweep, world: World) {
 	const starts = records.flatMap(({ type, from, to, updatedAt = 0 }) =>
-		type === 'live-migration' && from && to && world.now - updatedAt < timersMs.followAfterReturn
+		type === 'live-migration' && from && to && sweep.at - updatedAt < timersMs.followAfterReturn
 			? [[hostIdOf(from), { name: from, since: updatedAt }] as const]
 			: [],
 	);
@@ -60,14 +69,26 @@ function interruptedHostsIn(records: readonly Migration[], sweep: VmSweep, world
 	});
 }
 
+/** Returns the monitored hosts that are up in Consul and down in Nova, unless a list accounts for them. */
+function silentHostsIn(services: readonly ComputeService[], sweep: VmSweep, world: World) {
+	const { byHost } = servicesOfHosts(services, world);
+	const monitored = hostsOfConsul(world);
+	return [...byHost].flatMap(([host, { host: name, isUp, isForcedDown }]) => {
+		// A host that is forced down counts as down although its nova-compute runs.
+		const isSilent = !isUp && !isForcedDown;
+		const since = isSilent && monitored.has(host) ? unaccountedSince(host, sweep, world) : null;
+		return since === null ? [] : { host, name, since, isSilent };
+	});
+}
+
 /** Gives a list to each of these hosts that has booted. Returns whether any has, or may have. */
 async function listBootedHosts(
-	suspects: ReturnType<typeof suspectsAmong>,
+	suspects: readonly Suspect[],
 	sweep: VmSweep,
 	world: World,
 	context: SweepContext,
 ): Promise<boolean> {
-	const listIfBooted = async (suspect: (typeof suspects)[number]) => {
+	const listIfBooted = async (suspect: Suspect) => {
 		if (context.clock.uptime() > context.requestStartDeadline) return true;
 		const onHost = await readAllVms(suspect.name, context.nova);
 		const list = onHost.ok && listOfUnseenOutage(suspect, onHost.value, sweep, world);
@@ -86,9 +107,8 @@ async function listBootedHosts(
 	return (await mapWithLimit(suspects, maxParallelRequests, listIfBooted)).some(Boolean);
 }
 
-const progressAfter = (failure: NovaFailure): SweepProgress => ({
-	kind: failureReasonOf(failure) === 'refused' ? 'refused' : 'unanswered',
-});
+const progressAfter = ({ error }: Pick<NovaFailure, 'error'>) =>
+	({ kind: 'unanswered', error }) as const;
 
 /**
  * Marks the list of each evacuated host that has started unobserved, and so may have replayed a request.
@@ -104,7 +124,7 @@ async function listStartedHosts(sweep: VmSweep, world: World, context: SweepCont
 	for (const [host, start] of rekeyByHost(new Map(byName), monitored)) {
 		if (!monitored.has(host) || !hasStartedUnseen(host, start.startedAt, sweep, world)) continue;
 		if (context.clock.uptime() > context.requestStartDeadline)
-			return { kind: 'unanswered' } as const;
+			return { kind: 'read', hasFoundHost: true } as const;
 		const onHost = await readAllVms(start.name, context.nova);
 		if (!onHost.ok) return progressAfter(onHost);
 		const list = vmListOf(host, world.stored) ?? listOfUnseenStart(start, onHost.value, world);
@@ -116,11 +136,19 @@ async function listStartedHosts(sweep: VmSweep, world: World, context: SweepCont
 	return null;
 }
 
-async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
+async function readPages(
+	sweep: VmSweep,
+	world: World,
+	context: SweepContext,
+): Promise<SweepProgress> {
 	const { nova, clock } = context;
 	const services = await nova.readServices();
 	if (!services.ok) return progressAfter(services);
-	if (!services.value.some(({ isUp }) => isUp)) return { kind: 'unanswered' } as const;
+	const [first] = services.value;
+	if (!first) return progressAfter({ error: reasons.noServices });
+	// Unless the site has lost its power, the cause is Nova's message bus, and says nothing about any host.
+	if (!haveControllersBooted(sweep) && !services.value.some(({ isUp }) => isUp))
+		return progressAfter({ error: reasons.noHostIsUp });
 	// While KV has its marks, a record in `error` is that of a migration which has merely failed.
 	const failed = followsLossOfKv(sweep, world)
 		? await nova.readMigrations({ status: 'error' })
@@ -135,21 +163,35 @@ async function readPages(sweep: VmSweep, world: World, context: SweepContext) {
 		if (await listBootedHosts(suspects, sweep, world, context)) hasFoundHost = true;
 		marker = page.value.next;
 	} while (marker && clock.uptime() <= context.requestStartDeadline);
-	if (marker) return { kind: 'read', marker, hasFoundHost } as const;
-	const unread = failed?.ok === false ? progressAfter(failed) : null;
-	if (unread?.kind === 'unanswered') return unread;
-	// This comes last, because a host that has a list is not searched for earlier stops or migrations.
+	if (marker) return { kind: 'read', marker, hasFoundHost };
+	// A host that has just got its list is not listed again, because KV refuses that write.
+	const silent = areSilentHostsLate(world) ? silentHostsIn(services.value, sweep, world) : [];
+	if (await listBootedHosts(silent, sweep, world, context)) hasFoundHost = true;
+	if (failed?.ok === false) return progressAfter(failed);
+	// This comes late, because a host that has a list is not searched for earlier stops or migrations.
 	const unfinished = await listStartedHosts(sweep, world, context);
-	return unfinished ?? unread ?? ({ kind: 'read', marker, hasFoundHost } as const);
+	if (unfinished) return unfinished;
+	// Nova leaves a cell whose query fails out of all those lists. Only this request then fails.
+	const ofAllCells = await nova.readVmIds(first.host);
+	if (!ofAllCells.ok && isServerError(ofAllCells)) return progressAfter(ofAllCells);
+	return { kind: 'read', hasFoundHost };
 }
 
-/** Goes on with the search after an observation gap, for as many pages as the time allows. */
-export async function sweepForStoppedVms(world: World, context: Context): Promise<void> {
+/**
+ * Goes on with the search after an observation gap, for as many pages as the time allows. Returns why Nova
+ * keeps that search from its end, if it does.
+ */
+export async function sweepForStoppedVms(world: World, context: Context): Promise<string | null> {
 	const { nova } = context;
 	const sweep = nova && currentSweep(world);
-	if (!nova || !sweep) return;
+	if (!nova || !sweep) return null;
 	const progress = await readPages(sweep, world, { ...context, nova });
-	const next = withSweepProgress(sweep, progress, world.now);
-	if (!isSameJson(next, storedSweep(world)))
+	const next = withSweepProgress(sweep, progress, world);
+	const entry = world.stored.annotations['vm-sweep'][sweepKey];
+	if (!next) await deleteAnnotation(context.kv, 'vm-sweep', sweepKey, entry?.index ?? 0);
+	else if (!isSameJson(next, entry?.value))
 		await putAnnotation(context, world.stored, 'vm-sweep', sweepKey, next);
+	return progress.kind === 'unanswered' && hasNovaEverAnswered(world.stored)
+		? progress.error
+		: null;
 }

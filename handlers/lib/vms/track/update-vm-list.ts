@@ -8,7 +8,6 @@ import type { EpochMs } from '../../base/time.ts';
 import type { Context } from '../../context.ts';
 import { nameInMasakari } from '../../decide/gates/disks.ts';
 import { isProvenOff, standingProofOf } from '../../decide/host/fencing-status.ts';
-import { storedHeartbeats } from '../../decide/host/heartbeats.ts';
 import { mayHaveBeenListed } from '../../decide/host/listed-by-nova.ts';
 import { rekeyMasakariHosts } from '../../decide/network/masakari-names.ts';
 import { putAnnotation } from '../../kv/store.ts';
@@ -19,7 +18,7 @@ import { lostAtOf } from '../../model/lost-recovery.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import { recoveryOf } from '../../model/stored-vm-lists.ts';
 import { awaitsListing, type ListedVm, type VmList } from '../../model/vm-list.ts';
-import { isSameJson, pausesInForce, type World } from '../../model/world.ts';
+import { hasNovaEverAnswered, isSameJson, pausesInForce, type World } from '../../model/world.ts';
 import { readMasakari, withCurrentOverrides } from '../../observe/observe.ts';
 import { isPatientLockTaken } from '../../schema/kv/patient-locks.ts';
 import { decideStarts, startCandidates, withStartsBegun } from '../decide/auto-start.ts';
@@ -109,18 +108,18 @@ export async function readVmList(
 		if (name && name !== last.name) reading = await readAs(name);
 	}
 	if (reading.ok) return { list: withReading(last, reading.value, circumstances), reading };
-	// We stop waiting for the list if Nova refuses us, or has never had this host. The same applies
-	// if Nova has never answered at all (no heartbeats are stored), because the controllers may be
-	// unable to reach it.
-	const isFinal =
-		reading.reason === 'refused' ||
-		(reading.reason === 'unlisted' && !mayHaveBeenListed(host, world)) ||
-		!storedHeartbeats(world.stored);
 	if (!awaitsListing(last)) return { list: last, reading };
-	if (isFinal) return { list: { ...last, is_unlistable: true }, reading };
+	// Only two things end the wait for the list: Nova has never had this host, or the cloud has never let
+	// us read Nova. A credential that is refused now may be accepted again, and the VMs are down meanwhile.
+	const isUnknownHost = reading.reason === 'unlisted' && !mayHaveBeenListed(host, world);
+	if (isUnknownHost || !hasNovaEverAnswered(world.stored))
+		return { list: { ...last, is_unlistable: true }, reading };
+	const { is_unlistable, ...awaited } = last;
 	// The first error stays, because each new text would be a write to KV.
 	const hasFailedQuery = reading.reason === 'away' && reading.service !== undefined;
-	const list = hasFailedQuery ? { listing_error: shorten(reading.error, 200), ...last } : last;
+	const list = hasFailedQuery
+		? { listing_error: shorten(reading.error, 200), ...awaited }
+		: awaited;
 	return { list, reading };
 }
 

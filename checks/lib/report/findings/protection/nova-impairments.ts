@@ -4,7 +4,7 @@
  */
 
 import type { TokenFault } from '#core/model/openstack.ts';
-import type { World } from '#core/model/world.ts';
+import { hasNovaEverAnswered, type World } from '#core/model/world.ts';
 import type { CapacityReport } from '../../../model/capacity.ts';
 import { type Code, type Finding, levels } from '../../../model/finding.ts';
 import { finding } from '../findings.ts';
@@ -18,20 +18,27 @@ export const tokenFaultFinding = (tokenFault: TokenFault, cinderType?: string) =
 		...(cinderType && { cinderType }),
 	});
 
-/** `undecided` has the codes of which a failed read tells nothing. */
+/**
+ * `sweepError` keeps the search for stopped VMs from its end. `undecided` has the codes of which a failed
+ * read tells nothing.
+ */
 export function decideNovaImpairments(
 	world: World,
 	services: World['services'],
 	capacity: CapacityReport | null,
+	sweepError: string | null = null,
 ): { readonly found: Finding[]; readonly undecided: Code[] } {
 	const { masakari } = world;
 	// Nova most likely fails for the same reason, which has its own event.
 	if (!masakari?.ok)
 		return { found: [], undecided: ['nova-unreadable', 'host-unmonitored', 'no-room'] };
-	// A Nova that only refuses our credentials still moves VMs.
-	if (services?.ok === false && services.reason !== 'refused')
+	// A cloud that has never let us read Nova has chosen so, and `status` has a note about it.
+	const isNeverAllowed =
+		services?.ok === false && services.reason === 'refused' && !hasNovaEverAnswered(world.stored);
+	const error = services?.ok === false ? services.error : sweepError;
+	if (error !== null && !isNeverAllowed)
 		return {
-			found: [finding('nova-unreadable', levels.warning, { error: services.error })],
+			found: [finding('nova-unreadable', levels.warning, { error })],
 			undecided: ['host-unmonitored', 'no-room'],
 		};
 	const ofCapacity = capacity ? capacityFindings(capacity, world.settings) : [];
