@@ -72,6 +72,14 @@ const verbs = {
 	'power-loss-before-a-stop': lostWithRequest,
 	// `gossip-revives-host` follows after the step's seconds.
 	'power-loss-before-old-gossip': { ...lostPower, seconds: [20, 120] },
+	// The host resets itself, and its nova-compute starts only when the step ends.
+	'late-nova-compute': {
+		on: 'host',
+		rack: 0.12,
+		lasts: [480, 2400, 0.2],
+		needs: 'running',
+		opens: true,
+	},
 	// An agent thaws that was frozen since before the host's death.
 	'gossip-revives-host': { on: 'host', needs: 'dead', networks: [networks, networks, management] },
 	'link-down': {
@@ -125,6 +133,8 @@ const verbs = {
 
 	// Services
 	'nova-away': outage,
+	// Nova answers 401 to hostmonitor, and serves Masakari.
+	'credential-refused': { on: 'cloud', lasts: [60, 2400, 0.25] },
 	'nova-slow': { ...outage, seconds: [2, 6, 13] },
 	'nova-clock-wrong': { on: 'cloud', lasts: [60, 900, 0.7], seconds: clockErrors },
 	'rabbitmq-away': outage,
@@ -153,6 +163,8 @@ const verbs = {
 		lasts: [8, 300, 0.2],
 		networks: [management, management, tenant, storage],
 	},
+	// No event can be delivered.
+	'receiver-away': { on: 'cloud', lasts: [600, 14_400, 0] },
 	'kv-lost': { on: 'cloud' },
 	// A backup is taken at the beginning, and restored at the end.
 	'kv-restored': { on: 'cloud', lasts: [30, 900, 0] },

@@ -32,7 +32,13 @@ import {
 } from './actions.ts';
 import { bmcFaults, linkFaults, powerFaults } from './hardware.ts';
 
-const nova: VerbName[] = ['nova-away', 'nova-slow', 'vm-lists-empty', 'controller-loses-nova'];
+const nova: VerbName[] = [
+	'nova-away',
+	'credential-refused',
+	'nova-slow',
+	'vm-lists-empty',
+	'controller-loses-nova',
+];
 const masakari: VerbName[] = ['masakari-away', 'masakari-refuses'];
 const consulServers: VerbName[] = ['controller-crash', 'controller-link-down', 'consul-stalls'];
 
@@ -148,6 +154,10 @@ const phrases: readonly (readonly [RegExp, Action])[] = [
 	[
 		/when it starts: if this lasts, restart it|restart its nova-compute/,
 		({ world, hosts }) => hosts.map((host) => world.nova.startCompute(host)),
+	],
+	[
+		/check that (?:its|their) nova-compute runs|Check that it is running/,
+		repairsOnHosts('late-nova-compute'),
 	],
 	[/its Consul agents?|start consul@\S+/, repairsOnHosts(...agentFaults)],
 	// No story has such a cause, and each host's own event has led to its repair.

@@ -8,7 +8,7 @@ import type { Finding } from '#checks/model/finding.ts';
 import { lostHostOf } from '../world/migrations.ts';
 import type { World } from '../world/world.ts';
 import { oldCopiesOn, strayGuestAlertsOf } from './old-copies.ts';
-import { hasWrongBmc, isReplayMisdated } from './questions.ts';
+import { hasWrongBmc, isReceiverAway, isReplayMisdated } from './questions.ts';
 import type { Excuses, Verdicts } from './verdicts.ts';
 
 /** A host that has just come back gets three minutes for its nova-compute, and the check runs each minute. */
@@ -18,6 +18,7 @@ const maxOutdatedSeconds = 720;
 
 const excusesOfAlerts = (world: World, host: string): Excuses => ({
 	'no-quorum': () => !world.history('quorum').isTrue,
+	'receiver-is-away': () => isReceiverAway(world),
 	'openstack-is-away': () => !world.history('vms-readable').isTrue,
 	'nova-clock-is-set-back': () =>
 		oldCopiesOn(world, host).some((vm) => isReplayMisdated(world, vm)),

@@ -17,6 +17,7 @@ export function recordConditions(world: World): void {
 	history('nova-times-out').set(nova.answerSeconds > 10);
 	history('nova-unreadable').set(
 		history('nova-away').isTrue ||
+			history('credential-refused').isTrue ||
 			working.every((name) => history('controller-loses-nova', name).isTrue),
 	);
 	history('vms-readable').set(

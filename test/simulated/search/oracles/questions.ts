@@ -14,12 +14,16 @@ export interface Outage {
 export const isOnHold = ({ history }: World, host: string): boolean =>
 	history('pause').isTrue || history('maintenance', host).isTrue;
 
-/** Whether Nova was away, slow or without its VMs for any controller in the last seconds. */
+/** Whether Nova was away, refusing, slow or without its VMs for any controller in the last seconds. */
 export const wasNovaAway = ({ history, controllers }: World, seconds: number): boolean =>
 	history('nova-away').was(seconds) ||
+	history('credential-refused').was(seconds) ||
 	history('nova-slow').was(seconds) ||
 	history('vm-lists-empty').was(seconds) ||
 	controllers.some((name) => history('controller-loses-nova', name).was(seconds));
+
+/** An event that has failed is tried again within ten minutes. */
+export const isReceiverAway = ({ history }: World): boolean => history('receiver-away').was(660);
 
 export const areAllClocksWrong = (world: World, isLeftOut = (_: string) => false): boolean =>
 	world

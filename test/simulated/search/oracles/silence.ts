@@ -5,6 +5,7 @@ import {
 	hasLostItsHistory,
 	isOnHold,
 	isQuorumLossExcused,
+	isReceiverAway,
 	isReplayAcknowledged,
 	isReplayMisdated,
 	isReplayPaged,
@@ -112,6 +113,7 @@ function silenceExcuses(world: World, outage: Outage): Excuses {
 	const isShutDownInPause = history('pause').isTrue && history('shut-down', host).was(age + 1);
 	return {
 		'no-quorum': () => isQuorumLossExcused(world),
+		'receiver-is-away': () => isReceiverAway(world),
 		'openstack-is-away': () => isShownOnlyByNova(world, outage),
 		'nova-clock-is-set-back': () => isReplayMisdated(world, outage.vm),
 		'check-at-boot-is-not-logged': () => {
@@ -148,6 +150,7 @@ export function watchTenantNetwork(world: World, verdicts: Verdicts, host: strin
 		!world.hasQuorum('tenant') && events.some(({ code }) => code === 'network-unreadable');
 	const seconds = verdicts.countTick(`cut off ${host} ${beganAt}`, {
 		'no-quorum': () => isQuorumLossExcused(world) || isClusterReported(),
+		'receiver-is-away': () => isReceiverAway(world),
 		'pause-or-maintenance': () => isOnHold(world, host),
 	});
 	if (seconds > maxSilenceSeconds + 60)

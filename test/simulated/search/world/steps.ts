@@ -188,6 +188,10 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		world.cloud.time.after(seconds, () => reviveByGossip(world, name));
 		return losePower(world, name);
 	},
+	'late-nova-compute': (world, name) => {
+		if (world.machine(name).state === 'running') world.machine(name).enter('booting');
+		return holding(world, [world.history('late-nova-compute', name)]);
+	},
 	'gossip-revives-host': (world, name, step) => void reviveByGossip(world, name, step.networks),
 	'link-down': linkDown,
 	'switch-down-with-bmcs': (world, name, step) =>
@@ -238,6 +242,7 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 	},
 
 	'nova-away': outageOf('nova-away'),
+	'credential-refused': outageOf('credential-refused'),
 	'vm-lists-empty': outageOf('vm-lists-empty'),
 	'nova-slow': (world, _, { seconds = 0 }) => {
 		world.nova.answerSeconds = seconds;
@@ -291,6 +296,7 @@ export const effects: Readonly<Record<VerbName, Effect>> = {
 		stalledNetworks.add(network);
 		return holding(world, [stalls], () => stalls.isTrue || stalledNetworks.delete(network));
 	},
+	'receiver-away': outageOf('receiver-away'),
 	'kv-lost': once((world) => {
 		const { kv } = world.cloud;
 		const deleteAll = () => {
