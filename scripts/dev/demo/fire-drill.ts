@@ -8,6 +8,7 @@ import { execa } from 'execa';
 import { fromRoot } from '#cli/repository.ts';
 import { shellQuote } from '#core/messages/text.ts';
 import { eventually } from '#test/support/eventually.ts';
+import { programPath } from '#test/support/openstack/release.ts';
 import { computeHosts } from '#test/support/openstack/with-consul.ts';
 import { hostmonitorCommand } from './observer.ts';
 import type { OpenStackDemo } from './openstack-testbed.ts';
@@ -30,6 +31,7 @@ export async function runFireDrill({
 		`host=${emptyHost} image=tiny flavor=tiny`,
 		`bmc() { ${bmc.ipmitoolCommand.map(shellQuote).join(' ')} "$@"; }`,
 		`hostmonitor() { ${hostmonitorCommand(cloud).map(shellQuote).join(' ')} "$@"; }`,
+		`openstack() { ${shellQuote(programPath({ root: '/' }, 'openstack'))} "$@"; }`,
 		drill,
 	];
 	printer.heading(`The failover test, on ${emptyHost}`);

@@ -20,7 +20,7 @@ export function runOpenstackCommand(
 		throw new Error(`${passwordExpiredMessage(monitorUser.name)} (HTTP 401)`);
 	const line = argv
 		.join(' ')
-		.replace(/--os-compute-api-version \S+ ?/, '')
+		.replace(/--os-\w+-api-version \S+ ?/, '')
 		.trimEnd();
 	for (const [, pattern, handler] of commands) {
 		const match = pattern.exec(line);
@@ -205,10 +205,10 @@ const commands: readonly OpenstackCommand[] = [
 	],
 	// No VM of these clouds is migrating, is resized or has a port, so the real services would refuse these, too.
 	[
-		'server migration abort SERVER MIGRATION',
-		/^server migration abort (?<name>\S+) \d+$/,
-		(openstack, { name }) => {
-			throw new Error(`No migration of ${findServer(openstack, name).id} is running (HTTP 409)`);
+		'volume attachment delete ATTACHMENT',
+		/^volume attachment delete (?<id>\S+)$/,
+		(_openstack, { id }) => {
+			throw new Error(`No attachment found for ${id}`);
 		},
 	],
 	[

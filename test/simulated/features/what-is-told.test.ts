@@ -232,7 +232,7 @@ test('a host that was powered off again gets a mail once its evacuation is over'
 	cloud.machine('n01').enter('running');
 	await wait(1500);
 	assert.equal(pages().length, 2);
-	assert.match(pages()[1]?.text ?? '', /Its evacuation is over. Next: check its VMs' disks/);
+	assert.match(pages()[1]?.text ?? '', /Its evacuation is over. Next: .*check its VMs' disks/);
 });
 
 test('the controllers get no all-clear while one of them is down', async () => {
