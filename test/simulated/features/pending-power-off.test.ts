@@ -111,3 +111,14 @@ test('a blocked host that somebody starts for its repair hours later keeps its p
 	await wait(repairAt + 1800);
 	assert.deepEqual([...cloud.power.poweredOff], []);
 });
+
+test('a blocked host that return has power-cycled keeps its power, however late its nova-compute starts', async () => {
+	const { cloud, wait, run } = await afterBlock(({ cloud }) =>
+		cloud.machine('n01').fail('hung', failsAt),
+	);
+	await wait(backAt + 120 - cloud.time.seconds);
+	const onBoot = cloud.nova.onBoot.bind(cloud.nova);
+	cloud.nova.onBoot = (host) => void cloud.time.after(200, () => onBoot(host));
+	const { ok, text } = await run(returnHost, 'n01 --power-on --yes');
+	assert.ok(ok, text);
+});

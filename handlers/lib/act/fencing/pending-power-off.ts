@@ -41,6 +41,21 @@ export async function startPendingPowerOff(
 	await context.startFencingProcess({ kind: 'finish-power-off', ...job }, 0);
 }
 
+/** For a host that was seen off, and is about to be started. Its boot must not bring it another power-off. */
+export async function endPendingPowerOff(
+	host: string,
+	{ stored }: World,
+	{ kv }: Context,
+): Promise<void> {
+	if (!stored.annotations.blocked[host]) return;
+	await updateAnnotation(
+		kv,
+		'blocked',
+		host,
+		(block) => block && { ...block, power_off: { tried_at: 0, ...block.power_off, is_over: true } },
+	);
+}
+
 /**
  * Whether Nova shows now that the host gets no new VMs, and has old copies of evacuated VMs. With
  * `isBeforeMoves`, it need not have any yet.

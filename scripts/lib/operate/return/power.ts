@@ -1,9 +1,10 @@
 /**
  * The first part of `hostmonitor return --power-on`: switches on a host that is off, and power-cycles
- * one that hangs or is blocked in Ceph, which ends the old copies of its VMs. It stores nothing. Each step
+ * one that hangs or is blocked in Ceph, which ends the old copies of its VMs. It stores no progress. Each step
  * follows from what the BMC, Masakari and Nova show, so another run can go on after an interruption.
  */
 
+import { endPendingPowerOff } from '#core/act/fencing/pending-power-off.ts';
 import {
 	mayHang,
 	type Obstacle,
@@ -179,6 +180,7 @@ export async function takePowerStep(
 	}
 	if (isDryRun) return { kind: 'switched' };
 	starting.set(host, 'was-off');
+	await endPendingPowerOff(host, world, operator);
 	operator.log('info', 'return --power-on switches a host on', { host });
 	const on = await operator.fence.powerOn(host);
 	if (on.ok) return { kind: 'switched' };
