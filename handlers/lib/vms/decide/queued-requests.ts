@@ -11,7 +11,7 @@ import type { EpochMs } from '../../base/time.ts';
 import { evaluateHost } from '../../decide/host/evaluate.ts';
 import { recoveryOf, vmLists } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { ListedVm, QueuedRequest, VmList } from '../../model/vm-list.ts';
+import { downVmsOf, type ListedVm, type QueuedRequest, type VmList } from '../../model/vm-list.ts';
 import type { World } from '../../model/world.ts';
 import type { Circumstances, VmReading } from './reading.ts';
 
@@ -20,14 +20,19 @@ const maxDeliveryMs = 60_000;
 
 type Records = Pick<World, 'stored' | 'now'>;
 
+/** Whether a host that is back may not have started nova-compute. While its list is read, that shows a late start. */
+const mayLackCompute = (list: VmList, now: EpochMs): boolean =>
+	now - (list.back_at ?? Infinity) < timersMs.computeStart ||
+	(list.heard_at === undefined && (!!list.has_unread_queue || downVmsOf(list).length > 0));
+
 /** Returns the other hosts that failed around the time of a request, and may not have read their queues since. */
 export const hostsThatMayHold = (sentAt: EpochMs, source: string, { stored, now }: Records) =>
 	vmLists(stored).filter(
-		([host, { at, back_at = Infinity }]) =>
+		([host, list]) =>
 			host !== source &&
-			at >= sentAt - timersMs.rebuild &&
-			at <= sentAt + timersMs.stormWindow &&
-			now - back_at < timersMs.computeStart,
+			list.at >= sentAt - timersMs.rebuild &&
+			list.at <= sentAt + timersMs.stormWindow &&
+			mayLackCompute(list, now),
 	);
 
 /** A request is followed for a day in any case, because Consul does not show that only a nova-compute has died. */
