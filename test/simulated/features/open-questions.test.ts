@@ -120,6 +120,16 @@ for (const [what, set] of Object.entries(obstacles))
 		assert.equal(lastEventAbout('n01', story)?.level, 'critical');
 	});
 
+test('that search also follows a loss of the quorum that only one controller has recorded', async () => {
+	const story = await startWithDefaults();
+	const { cloud, wait } = story;
+	for (const name of ['c2', 'c3']) cloud.stopController(name, 120, 540);
+	await wait(130);
+	cloud.machine('n01').enter('booting');
+	await wait(900);
+	assert.equal(lastEventAbout('n01', story)?.code, 'vms-stopped');
+});
+
 test('that search finds a host although one of its networks cannot be read', async () => {
 	const story = await startWithDefaults();
 	await story.wait(60);

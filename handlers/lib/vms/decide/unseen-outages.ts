@@ -1,6 +1,6 @@
 /**
- * Finds the outages that no controller has seen, as when the whole site loses its power. After at
- * least half the controllers could not observe the hosts (an observation gap), or after a loss of
+ * Finds the outages that no controller has seen, as when the whole site loses its power. After
+ * the controllers could not observe the hosts (an observation gap), or after a loss of
  * KV, a sweep searches Nova for VMs that have stopped since. If all VMs of a host have stopped,
  * that host has rebooted, and gets a list of VMs like any host that is back. So does a host whose
  * nova-compute does not run, because Nova shows its VMs as they were before.
@@ -33,14 +33,16 @@ import { storedSweep } from './sweep.ts';
 import { followsLossOfKv, lastHubGap, recentLossOfKv } from './unobserved.ts';
 
 /**
- * Returns this controller's last observation gap, if at least half the controllers have had one. A
- * majority is not required: a controller that has rebooted may have lost the record of its gap.
+ * Returns this controller's last observation gap, unless the others have observed the hosts meanwhile. Their
+ * lack of a gap does not show that, because one whose agent was stopped has run no cycle, and has recorded
+ * none. Only a reboot, which is routine, needs a gap on half the controllers.
  */
-function sharedGap(world: World) {
+function unobservedGap(world: World) {
 	const { hub } = world.settings;
-	const views = liveViews(world);
+	const [gap, views] = [lastHubGap(world), liveViews(world)];
 	const withGap = views.filter(([, { gaps }]) => gaps[hub]?.length);
-	return 2 * withGap.length >= views.length ? lastHubGap(world) : undefined;
+	const isReboot = gap !== undefined && gap.stoppedAfter < gap.began;
+	return isReboot && 2 * withGap.length < views.length ? undefined : gap;
 }
 
 /**
@@ -56,7 +58,7 @@ const isGapDatedByPeer = (world: World): boolean =>
 /** Returns the sweep that is to go on now, if any. A new gap prolongs it. */
 export function currentSweep(world: World): VmSweep | undefined {
 	const running = storedSweep(world);
-	const gap = sharedGap(world) ?? recentLossOfKv(world);
+	const gap = unobservedGap(world) ?? recentLossOfKv(world);
 	if (!gap) return running;
 	if (!running) {
 		const hasBooted = gap.stoppedAfter < gap.began;
