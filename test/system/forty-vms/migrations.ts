@@ -68,7 +68,8 @@ export const untilSeenStopped = (lab: Lab) =>
 
 /** Runs the commands of OpenStack that a command of hostmonitor has printed. */
 export async function runPrintedRepair(text: string, lab: Lab): Promise<void> {
-	for (const line of text.match(/(openstack|nova-manage) [^`&\n]*[^`&\n ]/g) ?? []) {
+	const withoutComments = text.replace(/^ *#.*/gm, '');
+	for (const line of withoutComments.match(/(openstack|nova-manage) [^`&\n]*[^`&\n ]/g) ?? []) {
 		const result = await lab.openstack(line);
 		assert.ok(result.ok, `${line}: ${result.text}`);
 		if (line.includes('wait until it is SHUTOFF')) await untilState(lab, 'db', 'stopped');
