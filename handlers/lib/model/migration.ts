@@ -25,7 +25,7 @@ const harmfulSteps = ['live-from', 'copy-from', 'revert-from'] as const;
  * - `copy-to`: the source has stopped the guest, and is copying its disk for the failed host.
  * - `copied-from`: Nova has the VM on the destination, which the failed source has not told to start it.
  * - `revert-to`: the destination has removed the guest, and the failed source has yet to start it.
- * - `arrived`: Nova has put the VM on the failed host after Masakari has listed that host's VMs, or in `ERROR`.
+ * - `arrived`: Nova has put the VM on the failed host after Masakari has listed that host's VMs.
  */
 const stuckSteps = ['live-to', 'copy-to', 'copied-from', 'revert-to', 'arrived'] as const;
 

@@ -12,6 +12,7 @@ import {
 	untilGuests,
 	untilListed,
 	untilPage,
+	untilPageSays,
 	untilState,
 	untilStatus,
 } from '#test/system/forty-vms/full-host.ts';
@@ -117,7 +118,7 @@ for (const [what, change, endsOn] of [
 		const lab = await open('s1');
 		(await crashIn('switched', lab, () => lab.migrate('db', 'live', 'n1')))();
 		await change(lab);
-		const page = await untilPage(lab, 'migration-interrupted');
+		const page = await untilPageSays(lab, /restart-vms/);
 		await runStep(page, lab);
 		await untilGuests(lab, endsOn);
 		await lab.until('the all-clear', () => lab.readEvents().at(-1)?.level === 'info');

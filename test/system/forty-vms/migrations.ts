@@ -33,7 +33,7 @@ export const migrationSetup: LabSetup = {
 /** With the default `vm_disks`, a Nova that a busy machine makes slow holds a host for a while, which pages. */
 const pagesOf = (lab: Lab) =>
 	allPagesOf(lab).filter(
-		({ code, text }) => code !== 'held-by-disks' || !text.includes('no complete response'),
+		({ code, text }) => code !== 'held-by-disks' || !text.includes('count unknown'),
 	);
 
 /** Returns the lab of a host whose VM `db` runs on that host, or has moved to `s1`. */
@@ -217,7 +217,8 @@ export function testMigrations(
 		async () => {
 			const lab = await open('n5', 's1');
 			(await crashIn('switched', lab, () => lab.migrate('db', 'live', 'n5')))();
-			const page = await assertStuck(lab, /has ended on n5/);
+			const page = await lab.until('a page', () => pagesOf(lab)[0]);
+			assertNames(page.text, ['db']);
 			assert.deepEqual([pagesOf(lab), allClearsOf(lab)], [[page], []]);
 			await runStep(page, lab);
 			await assertRepaired(lab, 's2');

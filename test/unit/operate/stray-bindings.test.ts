@@ -6,6 +6,7 @@ import { layOut } from '#cli/cli/layout.ts';
 import { loadOperatorCloud } from '#cli/cli/operator-credentials.ts';
 import { openBindingsReader } from '#cli/cli/vm-bindings.ts';
 import { deleteAttachmentsText, strayBindingsText } from '#cli/operate/restart-vms/repair-texts.ts';
+import { placedVmOf } from '#core/vms/restart/plan.ts';
 import { mayHaveMovedBindings, readStrayBindings } from '#core/vms/restart/stray-bindings.ts';
 import { type BoundHosts, setBindings } from '#test/support/stand-in/bindings.ts';
 import { startStandIn } from '#test/support/stand-in/openstack.ts';
@@ -115,6 +116,22 @@ for (const [what, evacuations, migrations, isRead] of [
 ] as const)
 	test(`the bindings are ${isRead ? '' : 'not '}read if ${what}`, () =>
 		assert.equal(mayHaveMovedBindings(vm, evacuations, migrations), isRead));
+
+test('the repair of a VM that is stuck on another host is for that host', () => {
+	const mark = {
+		id: 'vm1',
+		name: 'db',
+		step: 'copied-from',
+		status: 'RESIZE',
+		on: 'n2',
+		since: 0,
+	} as const;
+	const step = {
+		vm: { id: 'vm1', name: 'db', state: 'left', status: 'RESIZE' },
+		marked: { source: 'n1', mark },
+	} as const;
+	assert.deepEqual(placedVmOf(step, 'n1'), { id: 'vm1', host: 'n2' });
+});
 
 test('a narrow terminal breaks none of the commands', () => {
 	const text = strayBindingsText(vm, { ok: true, value: [{ kind: 'volume', id: 'v', hosts: [] }] });

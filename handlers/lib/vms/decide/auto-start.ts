@@ -142,10 +142,8 @@ function decideAsCommand(
 	// An owner's lock hides Masakari's work until the recovery ends, and Masakari's own lock outlasts that.
 	const mayBeInWork =
 		recovery === 'evacuating' || isLockOfMasakari(of.reading.logs.get(vm.id) ?? [], of.list.at);
-	// Our credential cannot read ports and volumes. They are where the last rebuild or live migration has taken them.
-	const boundTo =
-		shown.evacuations.find(hasReachedDestination)?.to ??
-		of.list.migrations?.find(({ id, step }) => id === vm.id && step === 'live-from')?.other;
+	// Our credential cannot read ports and volumes. They are where the last rebuild has taken them.
+	const boundTo = shown.evacuations.find(hasReachedDestination)?.to;
 	return decideRestart({
 		...shown,
 		masakari: mayBeInWork ? 'working' : 'given-up',

@@ -96,10 +96,11 @@ function lostStepOf(vm: Vm, { records }: MovingVm, { list, vms }: Evidence): Mig
 }
 
 /**
- * If the destination does not answer after the guest has switched, a current Nova puts the VM there, in `ERROR`.
- * Masakari leaves such a VM stopped, although it was running. Nova 26 leaves it on its source.
+ * If the destination does not answer after the guest has switched, Nova 34 puts the VM there, in `ERROR`. Once
+ * that host has booted, only the record shows that the VM was running.
  */
-const hasArrivedInError = (vm: Vm, record: Migration, list: VmList): boolean =>
+const isLostOnBootedHost = (vm: Vm, record: Migration, list: VmList): boolean =>
+	list.back_at !== undefined &&
 	vm.status === 'ERROR' &&
 	vm.host === list.name &&
 	record.to === list.name &&
@@ -113,8 +114,7 @@ function stepOf(vm: Vm, { records: [record] }: MovingVm, evidence: Evidence): Mi
 	if (!isOfOutage(record, list)) return null;
 	const harmful = vm.host === list.name && harmfulStepOf(vm, record);
 	if (harmful) return harmful;
-	if (record && hasArrivedInError(vm, record, list))
-		return list.back_at === undefined ? 'arrived' : 'live-to';
+	if (record && isLostOnBootedHost(vm, record, list)) return 'live-to';
 	if (!record || isEvacuation(record) || !wasRunning(vm)) return null;
 	if (vm.host !== list.name) {
 		// A copy can take hours, and goes on while the failed host's nova-compute works.

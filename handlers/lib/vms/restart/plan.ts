@@ -27,6 +27,7 @@ import type { MasakariWork } from './masakari-work.ts';
 import { readMasakariState, readNewestLock } from './read-masakari.ts';
 import {
 	mayHaveMovedBindings,
+	type PlacedVm,
 	type ReadBindings,
 	readStrayBindings,
 	type StrayBindings,
@@ -55,6 +56,15 @@ export interface Step extends DownVm {
 }
 
 export const isAction = ({ decision }: Step): boolean => decision.kind !== 'leave';
+
+/** Returns the VM with the host on which Nova has it. `failed` is the host of its list. */
+export const placedVmOf = (
+	{ vm, marked }: Pick<Step, 'vm' | 'marked'>,
+	failed: string,
+): PlacedVm => ({
+	id: vm.id,
+	host: marked ? (marked.mark.on ?? marked.source) : (vm.on ?? failed),
+});
 
 export interface HostPlan {
 	readonly of: HostVms;
@@ -93,7 +103,7 @@ async function readStrayBindingsOf(
 	const records = await nova.readMigrations({ host: list.name });
 	const migrations = records.ok ? records.value : [];
 	return mapWithLimit(cases, maxBindingReadsAtOnce, async ({ vmCase, step }) => {
-		const vm = { id: step.vm.id, host: step.inNova?.host ?? step.vm.on ?? list.name };
+		const vm = placedVmOf(step, list.name);
 		// An operator repairs a marked VM. One that is stuck is then started, and the others come back here.
 		if (step.marked)
 			return readStrayBindings(

@@ -18,7 +18,7 @@ import { mayHaveLocalDisk } from '#core/model/vm-condition.ts';
 import type { Obstacle } from '#core/vms/decide/restart.ts';
 import { hostByNovaName } from '#core/vms/decide/stray-guests.ts';
 import { expiryAdvice } from '#core/vms/restart/masakari-work.ts';
-import { type HostPlan, isAction, type Step } from '#core/vms/restart/plan.ts';
+import { type HostPlan, isAction, placedVmOf, type Step } from '#core/vms/restart/plan.ts';
 import type { DownCause } from '#core/vms/restart/request.ts';
 import { type Output, table } from '../../cli/output.ts';
 import {
@@ -81,10 +81,10 @@ function masakariText({ of, work, world }: HostPlan): string {
 		: `its notification has ended, but the engine may still be at work, as it is after the notification has expired. Try again in ${left}.`;
 }
 
-function markedText({ vm, inNova, marked, strayBindings }: Step, { of, world }: HostPlan): string {
+function markedText({ vm, marked, strayBindings }: Step, { of, world }: HostPlan): string {
 	if (!marked) return '';
 	const { mark, source } = marked;
-	const placed = { id: vm.id, host: inNova?.host ?? source };
+	const placed = placedVmOf({ vm, marked }, source);
 	const bindingsRepair = isHarmful(mark)
 		? deleteAttachmentsText(strayBindings)
 		: strayBindings && strayBindingsText(placed, strayBindings, [resetCommand(vm.id, 'active')]);
