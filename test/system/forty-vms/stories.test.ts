@@ -189,6 +189,11 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 			assertNames((await lab.run('restart-vms')).text, [`server resize confirm ${id}`]);
 			await lab.request('is-resized', 'confirmResize');
 			await untilState(lab, 'is-resized', 'stopped');
+			// The first run has started the VM in ERROR, which counts once nova-compute has checked it.
+			await lab.until('that check', async () => {
+				const { vms = [] } = (await lab.readList()) ?? {};
+				return vms.every(({ name, state }) => name !== 'is-in-error' || state === 'running');
+			});
 			const { ok, text } = await lab.run('restart-vms');
 			assert.ok(ok, text);
 			await assertAllRunExcept(lab, [...idleVms, 'web-1']);

@@ -42,6 +42,7 @@ story(
 			assert.deepEqual([copies, sawOtherWriter, lateWrites], [2, 0, 0], host.name);
 		}
 		for (const { host } of rack) host.setBmcSilent(false);
+		await lab.until('the pending power-offs', () => rack.every(({ host }) => host.isOff()));
 		await Promise.all(rack.map(({ host }) => host.boot()));
 		for (const { host } of rack) await lab.returnToService(host);
 	},
