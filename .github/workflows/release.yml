@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The gate has 150 minutes, and a bare machine first installs its programs.
     timeout-minutes: 210
-    # The suites install Debian 12's OpenStack, create network namespaces, and boot hosts with systemd.
+    # The suites install OpenStack on Debian 12, create network namespaces, and boot hosts with systemd.
     container:
       image: node:26-bookworm
       options: --privileged --init

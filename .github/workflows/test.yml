@@ -1,5 +1,6 @@
-# Runs the suites of .ci/run on each push and pull request, one job for each. Each night it runs the slow
-# suites whose turn it is, and tests HashiCorp's newest Consul. Started by hand, it runs every suite.
+# Runs the suites of .ci/run on each push and pull request, one job for each, and those of the tier `changed`
+# that the change selects. Each night it runs the slow suites whose turn it is, and tests HashiCorp's
+# newest Consul. Started by hand, it runs every suite.
 name: test
 
 on:
@@ -25,18 +26,29 @@ jobs:
       commands: ${{ steps.plan.outputs.commands }}
     steps:
       - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
           node-version: 26
       - id: plan
         name: Choose the commands
+        env:
+          BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+          DEFAULT_BRANCH: ${{ github.event.repository.default_branch }}
         run: |
           case $GITHUB_EVENT_NAME in
             schedule) command='npm test -- ' choice=(--night "$(LC_ALL=C date -u +%A)") ;;
             workflow_dispatch) command='npm test -- ' choice=(--all) ;;
             *) command='.ci/run ' choice=(--ci) ;;
           esac
-          commands=$(npm test -s -- "${choice[@]}" --list --json | jq -c --arg command "$command" 'map($command + .)')
+          suites=$(npm test -s -- "${choice[@]}" --list --json)
+          if [ "${choice[0]}" = --ci ]; then
+            # A new branch has no earlier commit, and a forced push may have removed it.
+            git cat-file -e "$BASE^{commit}" || BASE=origin/$DEFAULT_BRANCH
+            suites+=$(npm test -s -- --changed "$BASE" --list --json)
+          fi
+          commands=$(jq -cs --arg command "$command" 'add | unique | map($command + .)' <<<"$suites")
           test -n "$commands"
           echo "commands=$commands" >>"$GITHUB_OUTPUT"
 
@@ -50,7 +62,7 @@ jobs:
       fail-fast: false
       matrix:
         command: ${{ fromJSON(needs.plan.outputs.commands) }}
-    # The suites install Debian 12's OpenStack, create network namespaces, and boot hosts with systemd.
+    # The suites install OpenStack on Debian 12, create network namespaces, and boot hosts with systemd.
     container:
       image: node:26-bookworm
       options: --privileged --init

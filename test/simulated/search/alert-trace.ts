@@ -59,9 +59,10 @@ export function traceDiff(recorded: AlertTrace, current: AlertTrace): string[] {
 	});
 }
 
-/** Prints what differs from the recorded trace. Returns whether nothing does. */
-export function checkTrace(current: AlertTrace): boolean {
-	const diff = traceDiff(readTrace(), current);
+/** Prints what differs from the recorded trace. Returns whether nothing does. `isPart`: only some stories were played. */
+export function checkTrace(current: AlertTrace, { isPart = false } = {}): boolean {
+	const recorded = [...readTrace()].filter(([name]) => !isPart || current.has(name));
+	const diff = traceDiff(new Map(recorded), current);
 	console.log(`${diff.length === 0 ? '✔' : '✖'} ${traceFile}`);
 	if (diff.length > 0)
 		print([...diff, 'If these changes are intended, run: npm run search -- --kept --record-trace']);

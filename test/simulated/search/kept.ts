@@ -21,6 +21,15 @@ export const keptFiles = (): string[] =>
 		.sort()
 		.map((name) => join(folder, name));
 
+/** Names the kept stories of the tier `quick`. `choose-quick.ts` writes it. */
+export const quickList = join(folder, '../quick-stories.txt');
+
+export const quickFiles = (): string[] =>
+	readFileSync(quickList, 'utf8')
+		.trimEnd()
+		.split('\n')
+		.map((name) => join(folder, name));
+
 export type OpenCase = KnownCase & { readonly name: string; readonly file: string };
 
 export const readOpenCases = (): OpenCase[] =>

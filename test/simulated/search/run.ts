@@ -22,7 +22,9 @@ if (process.argv.some((argument) => argument === '--help' || argument === '-h'))
 const { MUTANT } = process.env;
 const changed = MUTANT ? changedFileOf(MUTANT) : undefined;
 process.exitCode = await runBundled(
-	'test/simulated/search/search.ts',
+	process.argv.includes('--choose-quick')
+		? 'test/simulated/search/choose-quick.ts'
+		: 'test/simulated/search/search.ts',
 	process.argv.slice(2),
 	changed,
 );

@@ -24,6 +24,8 @@ export const usage = `Searches for stories in which the product harms somebody, 
   npm run search -- --kept                     replays those of stories/ and open-faults/, and
                                                compares their events with alert-trace.txt
       --record-trace                           writes that file anew
+      --quick                                  only those of quick-stories.txt
+  npm run search -- --choose-quick             writes that list anew, by the branches that each story takes
   npm run search -- --compare COMMIT           plays random stories on that commit and on the working
                                                tree, and lists those that got worse. It refuses
                                                a commit whose types do not fit today's simulator

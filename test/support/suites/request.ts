@@ -6,10 +6,11 @@ import { nights } from './nights.ts';
 import { asRunIn, slowSuites, suitesNamed, suitesUpTo } from './select.ts';
 import type { Tier } from './suite.ts';
 
-export const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --release | --night DAY | --all] [OPTION…] [-- ARGUMENT…]
+export const usage = `usage: npm test -- [SUITE… | --quick | --changed REF | --ci | --release | --night DAY | --all] [OPTION…] [-- ARGUMENT…]
 
   SUITE…          these suites, whole; by default the fast ones, which need no root
-  --changed REF   the suites of CI that cover what differs from the git revision REF
+  --quick         a verdict in three minutes: lint, types, and a part of the unit tests and kept stories
+  --changed REF   the suites up to the tier \`changed\` that cover what differs from the git revision REF
   --ci [SUITE…]   what .ci/run runs on every commit, or only these of its suites
   --release       the gate that a commit must pass to be released
   --night DAY     the slow suites whose turn it is on this day of the week, whole
@@ -23,7 +24,7 @@ export const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --re
 
 const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
 const options = {
-	...{ changed: text, ci: flag, release: flag, night: text, all: flag },
+	...{ quick: flag, changed: text, ci: flag, release: flag, night: text, all: flag },
 	...{ resume: flag, list: flag, json: flag, 'save-minutes': flag },
 };
 
@@ -33,7 +34,7 @@ async function readChangedSuites(ref: string): Promise<string[]> {
 	const slow = covering.filter((name) => slowSuites.includes(name));
 	if (slow.length > 0)
 		console.error(`CI runs these only in part, or not at all: npm test -- ${slow.join(' ')}`);
-	return covering.filter((name) => suitesUpTo('ci').includes(name));
+	return covering.filter((name) => suitesUpTo('changed').includes(name));
 }
 
 function parseNight(day: string): readonly string[] {
@@ -59,11 +60,12 @@ export async function readRequest(argv: readonly string[]) {
 		options,
 	});
 	const selections: [Tier, readonly string[]][] = [];
-	const { changed, ci, release, night, all } = values;
+	const { quick, changed, ci, release, night, all } = values;
 	if (positionals.length > 0)
 		selections.push([ci ? 'ci' : 'weekly', positionals.flatMap(parseSuiteName)]);
 	else if (ci) selections.push(['ci', suitesUpTo('ci')]);
-	if (changed !== undefined) selections.push(['ci', await readChangedSuites(changed)]);
+	if (quick) selections.push(['quick', suitesUpTo('quick')]);
+	if (changed !== undefined) selections.push(['changed', await readChangedSuites(changed)]);
 	if (release) selections.push(['release', suitesUpTo('release')]);
 	if (night !== undefined) selections.push(['weekly', parseNight(night)]);
 	if (all) selections.push(['weekly', suitesUpTo('weekly')]);

@@ -1,10 +1,11 @@
 /** What describes a test suite. `table.ts` has the suites themselves. */
 
 /**
- * When a suite runs without being named. Each tier includes those before it: `default` is `npm test`,
- * `ci` is `.ci/run`, `release` is `npm test -- --release`, and `weekly` is `npm test -- --all`.
+ * When a suite runs without being named. Each tier includes those before it: `quick` is `npm test -- --quick`,
+ * `default` is `npm test`, `ci` is `.ci/run`, `release` is `npm test -- --release`, and `weekly` is
+ * `npm test -- --all`. Before the gate, a suite of the tier `changed` runs only if `--changed` selects it.
  */
-export const tiers = ['default', 'ci', 'release', 'weekly'] as const;
+export const tiers = ['quick', 'default', 'ci', 'changed', 'release', 'weekly'] as const;
 export type Tier = (typeof tiers)[number];
 
 export const isBefore = (tier: Tier, other: Tier): boolean =>
