@@ -19,7 +19,7 @@ import { isDrainReason } from '../../model/drain.ts';
 import { hostOfRecord } from '../../model/history.ts';
 import type { ComputeService, Evacuation, SegmentHost, Vm } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import { hasIdleGuest, vmConditionOf } from '../../model/vm-condition.ts';
+import { hasIdleGuest, runsInError, vmConditionOf } from '../../model/vm-condition.ts';
 import type { Stored } from '../../model/world.ts';
 
 /** What Nova and Masakari report of a host whose recovery is over. */
@@ -52,7 +52,8 @@ export type ReturnStep =
 /** Returns the VMs that have a guest on the host, which the next start of its nova-compute would remove. */
 function endangeredVms({ evacuations, vmsOnHost = [] }: ReturningHost): Vm[] {
 	const open = vmsWithOpenRecord(evacuations);
-	const hasGuest = (vm: Vm) => vmConditionOf(vm) === 'running' || hasIdleGuest(vm);
+	const hasGuest = (vm: Vm) =>
+		vmConditionOf(vm) === 'running' || runsInError(vm) || hasIdleGuest(vm);
 	return vmsOnHost.filter((vm) => open.has(vm.id) && hasGuest(vm));
 }
 

@@ -71,8 +71,13 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 	],
 	[
 		'a host waits for the open record of a VM that is down on it',
-		{ evacuations: lostRequest, vmsOnHost: [{ ...running, status: 'ERROR' }] },
+		{ evacuations: lostRequest, vmsOnHost: [{ ...running, status: 'ERROR', power: 'shut-down' }] },
 		`wait: ${reasons.oldCopies(1)}`,
+	],
+	[
+		'a VM that runs in ERROR has to be drained too',
+		{ evacuations: lostRequest, vmsOnHost: [{ ...running, status: 'ERROR' }] },
+		'force-up',
 	],
 	[
 		'a host that runs a VM with an open record is forced up, so that it can be drained',
