@@ -35,15 +35,13 @@ export function decideNovaImpairments(
 	// A cloud that has never let us read Nova has chosen so, and `status` has a note about it.
 	const isNeverAllowed =
 		services?.ok === false && services.reason === 'refused' && !hasNovaEverAnswered(world.stored);
-	const error = services?.ok === false ? services.error : sweepError;
-	if (error !== null && !isNeverAllowed)
-		return {
-			found: [finding('nova-unreadable', levels.warning, { error })],
-			undecided: ['host-unmonitored', 'no-room'],
-		};
+	const unreadable = (error: string) => finding('nova-unreadable', levels.warning, { error });
+	if (services?.ok === false && !isNeverAllowed)
+		return { found: [unreadable(services.error)], undecided: ['host-unmonitored', 'no-room'] };
 	const ofCapacity = capacity ? capacityFindings(capacity, world.settings) : [];
 	return {
 		found: [
+			...(sweepError === null ? [] : [unreadable(sweepError)]),
 			...unmonitoredFindings(world, masakari, (services?.ok && services.all) || []),
 			...ofCapacity,
 		],
