@@ -163,7 +163,13 @@ async function planAndStore(context: Context, observeWorld: () => Promise<World>
 		await putHeartbeats(context, world);
 		// The stored view now has the period in which the hub was unreadable. Note that in the local
 		// file, so that later cycles do not add the period again.
-		if (world.hubOutage) context.hubOutage.write({ ...world.hubOutage, isStored: true });
+		const hasKeptView = world.stored.views[world.self] !== undefined;
+		if (world.hubOutage)
+			context.hubOutage.write({
+				...world.hubOutage,
+				isStored: true,
+				...(hasKeptView && { hasKeptView }),
+			});
 		return cyclePlan;
 	}
 	throw new WriteError(

@@ -105,9 +105,10 @@ export interface Period {
 /**
  * A period in which this controller could not read the hub, the Consul cluster with our KV. It ends
  * with the latest failed read, so the hub may still be down. `isStored` is set once the
- * controller's view in KV has recorded it.
+ * controller's view in KV has recorded it. `hasKeptView` is set if that view had outlasted the period. A
+ * hub that runs without this controller ends its session, which deletes the view.
  */
-export type HubOutage = Period & { readonly isStored?: true };
+export type HubOutage = Period & { readonly isStored?: true; readonly hasKeptView?: true };
 
 /** Everything that one decision depends on. Nothing else may influence it (I3). */
 export interface World {

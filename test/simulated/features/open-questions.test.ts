@@ -130,6 +130,27 @@ test('that search also follows a loss of the quorum that only one controller has
 	assert.equal(lastEventAbout('n01', story)?.code, 'vms-stopped');
 });
 
+test('no search follows if one controller was cut off, and the others have observed the hosts', async () => {
+	const { cloud, wait, events } = await startWithDefaults();
+	await wait(100);
+	cloud.nova.serviceOf('n01').isStarted = false;
+	cloud.networks.cut('c2', 400, 520, ['management']);
+	await wait(1100);
+	assert.deepEqual(
+		events.filter(({ host }) => host === 'n01'),
+		[],
+	);
+});
+
+test('a late nova-compute pages also if all its VMs were created during the outage of Consul', async () => {
+	const story = await startWithDefaults();
+	story.cloud.nova.hostsWithLateCompute.add('n01');
+	await bootUnseen(story);
+	for (const vm of story.own) vm.arrivedAt = story.cloud.nova.clockSeconds - 395;
+	await story.wait(600);
+	assert.equal(lastEventAbout('n01', story)?.code, 'vms-down');
+});
+
 test('that search finds a host although one of its networks cannot be read', async () => {
 	const story = await startWithDefaults();
 	await story.wait(60);

@@ -16,7 +16,7 @@ export interface HubOutageRecord {
 	write(outage: HubOutage): void;
 }
 
-/** The file has one line: the boot id, the period in seconds since that boot, and perhaps `stored`. */
+/** The file has one line: the boot id, the period in seconds since that boot, and perhaps `stored` and `kept`. */
 export function openHubOutageRecord(
 	directory: string,
 	self: string,
@@ -27,12 +27,19 @@ export function openHubOutageRecord(
 	return {
 		read() {
 			const text = file.read() ?? '';
-			const [, boot, began, ended, stored] = /^(\S+) (\d+) (\d+)( stored)?\n$/.exec(text) ?? [];
+			const [, boot, began, ended, stored, kept] =
+				/^(\S+) (\d+) (\d+)( stored)?( kept)?\n$/.exec(text) ?? [];
 			if (boot !== bootId) return null;
-			return { began: Number(began), ended: Number(ended), ...(stored && { isStored: true }) };
+			return {
+				began: Number(began),
+				ended: Number(ended),
+				...(stored && { isStored: true }),
+				...(kept && { hasKeptView: true }),
+			};
 		},
-		write({ began, ended, isStored }) {
-			const line = `${bootId} ${Math.floor(began)} ${Math.floor(ended)}${isStored ? ' stored' : ''}\n`;
+		write({ began, ended, isStored, hasKeptView }) {
+			const flags = `${isStored ? ' stored' : ''}${hasKeptView ? ' kept' : ''}`;
+			const line = `${bootId} ${Math.floor(began)} ${Math.floor(ended)}${flags}\n`;
 			orNullOnError(() => file.write(line));
 		},
 	};

@@ -13,7 +13,7 @@ import { otherViews } from '../../decide/host/vote.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
-import { timersMs } from '../../model/timers.ts';
+import { timers, timersMs } from '../../model/timers.ts';
 import { includesBoot } from '../../model/view.ts';
 import { isStoppedOrBroken, vmConditionOf, wasRunning } from '../../model/vm-condition.ts';
 import {
@@ -26,23 +26,24 @@ import {
 	type VmList,
 	type VmSweep,
 } from '../../model/vm-list.ts';
-import { hasNovaEverAnswered, type World } from '../../model/world.ts';
+import { type HubOutage, hasNovaEverAnswered, type World } from '../../model/world.ts';
 import { isReadFrequently, leftOverFrom } from './lifecycle.ts';
 import { namedVmOf } from './reading.ts';
 import { storedSweep } from './sweep.ts';
 import { followsLossOfKv, lastHubGap, recentLossOfKv } from './unobserved.ts';
 
 /**
- * Returns this controller's last observation gap, unless the others have observed the hosts meanwhile. Their
- * lack of a gap does not show that, because one whose agent was stopped has run no cycle, and has recorded
- * none. Only a reboot, which is routine, needs a gap on half the controllers.
+ * Returns this controller's last observation gap, unless the others have observed the hosts meanwhile. Half
+ * the controllers must have had a gap, and no majority, because one that has rebooted may have lost its record.
+ * A controller whose agent was stopped records none either. So one gap is enough if it has not cost this
+ * controller its view, which shows that the hub had no leader.
  */
-function unobservedGap(world: World) {
+function unobservedGap(world: World, outage: HubOutage | null) {
 	const { hub } = world.settings;
-	const [gap, views] = [lastHubGap(world), liveViews(world)];
+	const views = liveViews(world);
 	const withGap = views.filter(([, { gaps }]) => gaps[hub]?.length);
-	const isReboot = gap !== undefined && gap.stoppedAfter < gap.began;
-	return isReboot && 2 * withGap.length < views.length ? undefined : gap;
+	const hadNoLeader = outage?.hasKeptView && world.uptime - outage.ended < timers.stormCooldown;
+	return hadNoLeader || 2 * withGap.length >= views.length ? lastHubGap(world) : undefined;
 }
 
 /**
@@ -56,9 +57,9 @@ const isGapDatedByPeer = (world: World): boolean =>
 	});
 
 /** Returns the sweep that is to go on now, if any. A new gap prolongs it. */
-export function currentSweep(world: World): VmSweep | undefined {
+export function currentSweep(world: World, outage: HubOutage | null = null): VmSweep | undefined {
 	const running = storedSweep(world);
-	const gap = unobservedGap(world) ?? recentLossOfKv(world);
+	const gap = unobservedGap(world, outage) ?? recentLossOfKv(world);
 	if (!gap) return running;
 	if (!running) {
 		const hasBooted = gap.stoppedAfter < gap.began;
@@ -156,10 +157,12 @@ export function listOfUnseenOutage(
 	const evidence = onHost.filter(({ id, arrivedAt = 0 }) => arrivedAt < at && !isExplained(id));
 	const changed = evidence.filter(({ updatedAt = 0 }) => updatedAt >= since);
 	// A VM whose evacuation is stuck stays unchanged across a boot, because nova-compute skips it.
-	const running = evidence.filter((vm) => wasRunning(vm) && vmConditionOf(vm) !== 'moving');
-	const hasKeptRunning = running.some((vm) => !changed.includes(vm));
+	const runs = (vm: Vm) => wasRunning(vm) && vmConditionOf(vm) !== 'moving';
+	const hasKeptRunning = evidence.some((vm) => runs(vm) && !changed.includes(vm));
 	const hasStopped = !hasKeptRunning && changed.some(isStoppedOrBroken);
-	if (!hasStopped && !(isSilent && running.length > 0)) return null;
+	// A host that is silent may have booted after the arrival of its VMs, however late they came.
+	const isUnconfirmed = isSilent && onHost.some((vm) => runs(vm) && !isExplained(vm.id));
+	if (!hasStopped && !isUnconfirmed) return null;
 	// Without a power cut, a single stopped VM is weak evidence: its guest may have shut itself down.
 	const isDoubtful = !haveControllersBooted(sweep) && (!hasStopped || changed.length < 2);
 	return {

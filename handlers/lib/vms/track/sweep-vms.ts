@@ -183,7 +183,7 @@ async function readPages(
  */
 export async function sweepForStoppedVms(world: World, context: Context): Promise<string | null> {
 	const { nova } = context;
-	const sweep = nova && currentSweep(world);
+	const sweep = nova && currentSweep(world, context.hubOutage.read());
 	if (!nova || !sweep) return null;
 	const progress = await readPages(sweep, world, { ...context, nova });
 	const next = withSweepProgress(sweep, progress, world);
