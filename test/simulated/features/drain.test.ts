@@ -274,12 +274,20 @@ for (const [what, cause] of Object.entries(uncleanEnds))
 		const { ok, text } = await story.drain();
 		assert.match(text, /Stopped: .*Its guest may run on n01 or on n0\d/);
 		assert.equal(
-			/Only if it runs on n01 alone, run `.* --state active/.test(text),
+			/Only if virsh shows that it runs on n01 alone, run `.* --state active/.test(text),
 			what === 'ends in ERROR',
 		);
 		assert.doesNotMatch(text.split('Only if')[0] ?? '', /reset|--state/);
 		assert.deepEqual([ok, story.nova.migrations.length], [false, 1]);
 	});
+
+test('drain prints the repair of a VM that runs in ERROR, and not of one that is broken', async () => {
+	const { drain, nova, first, second } = await open();
+	nova.update(first, { state: 'error' });
+	nova.update(second, { state: 'error', power: 'no-guest' });
+	const { ok, text } = await drain();
+	assert.deepEqual([ok, text.match(/(?<=--state active )\w+/g)], [false, [first.id]]);
+});
 
 test('drain stops after three migrations in a row have failed with a destination', async () => {
 	const { drain, nova, own } = await open({ vmCount: 5 });

@@ -78,8 +78,11 @@ test('a VM that a rolled-back migration has left in ERROR is moved after the res
 	await lab.setRoom(['s1']);
 	mkdirSync(site.path('state', 'failing-migrations'), { recursive: true });
 	const failure = site.write(`state/failing-migrations/${id}`, '');
-	const { ok, text } = await drain();
+	await drain();
 	rmSync(failure);
+	// The first run may have ended before Nova has stored that state.
+	await untilState(lab, 'db', 'error');
+	const { ok, text } = await drain();
 	assert.deepEqual([ok, await readGuests(lab)], [false, ['n4']]);
 	await runPrintedRepair(text, lab);
 	const again = await drain();

@@ -21,6 +21,7 @@ import {
 import { type ComputeHosts, schedulingObstaclesOf, sourceObstacleOf } from './decide/obstacles.ts';
 import {
 	awaitMigrationsFrom,
+	errorRepairText,
 	isStopping,
 	type Migrator,
 	migrate,
@@ -110,7 +111,10 @@ export async function emptyHost(source: Source, order: Order, migrator: Migrator
 	const { print, nova } = migrator;
 	const left = await migrateAll(source, order, migrator);
 	if (!left) return false;
-	for (const vm of left.untried) print(`${source.host}: ${vmText(vm)} stays: ${stateText(vm)}`);
+	for (const vm of left.untried) {
+		const repair = errorRepairText(vm, source);
+		print(`${source.host}: ${vmText(vm)} stays: ${stateText(vm)}${repair && `.${repair}`}`);
+	}
 	if (!left.remaining.every(isStopped)) return false;
 	// The records are read before the VMs, so that a VM which arrives in between is in one of the two.
 	const arriving = await readArrivingVms(source, migrator);

@@ -9,6 +9,7 @@ import type { Nova } from '#core/io/openstack/nova-client.ts';
 import { fixes } from '#core/messages/text.ts';
 import type { Migration, Vm } from '#core/model/openstack.ts';
 import { mapWithLimit } from '#core/model/selection.ts';
+import { runsInError } from '#core/model/vm-condition.ts';
 import type { Call } from '../../cli/command.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
 import { operatorUserName } from '../../cli/override-arguments.ts';
@@ -102,15 +103,19 @@ async function readFailureReason(id: string, nova: Nova): Promise<string | undef
 	return (events?.ok && events.value.find(({ error }) => error)?.error?.trim()) || undefined;
 }
 
+/**
+ * From 32.2 to 34.1, Nova sets `ERROR` a moment after it has rolled a migration back (bug 2174972). So the
+ * run may have gone on by then. Returns a sentence that begins with a space, or nothing.
+ */
+export const errorRepairText = (vm: Vm, source: Source): string =>
+	runsInError(vm) && vm.host === source.name
+		? ` Only if virsh shows that it runs on ${source.name} alone, run \`${resetCommand(vm.id, 'active')}\`, ${answerYes}, and then this command again.`
+		: '';
+
 function unsafeError(vm: Vm, source: Source, record: Migration | undefined): InputError {
 	const other = printable(record?.to ?? 'its destination');
-	// From 32.2 to 34.1, Nova sets `ERROR` also after it has rolled a migration back (bug 2174972).
-	const repair =
-		vm.status === 'ERROR' && vm.host === source.name
-			? `Only if it runs on ${source.name} alone, run \`${resetCommand(vm.id, 'active')}\`, ${answerYes}, and then this command again. `
-			: '';
 	return new InputError(
-		`The migration of ${vmText(vm)} has not ended cleanly: ${stateText(vm)}. Its guest may run on ${source.name} or on ${other}. Look for it on both with \`virsh list --uuid\` before you do anything to this VM. ${repair}For the state of the host, run: ${fixes.explain({ name: source.host })}`,
+		`The migration of ${vmText(vm)} has not ended cleanly: ${stateText(vm)}. Its guest may run on ${source.name} or on ${other}. Look for it on both with \`virsh list --uuid\` before you do anything to this VM.${errorRepairText(vm, source)} For the state of the host, run: ${fixes.explain({ name: source.host })}`,
 	);
 }
 
