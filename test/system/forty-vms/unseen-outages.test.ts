@@ -55,6 +55,12 @@ test('a host boots while Consul has no quorum, and its nova-compute starts 20 mi
 	assert.match((await lab.hostmonitor('vms')).text, /3 VMs may be down/);
 
 	await lab.real.openstack.service('nova-compute-n1').start();
+	// No controller has seen the boot, so the guests may have shut down, and only an operator starts them.
+	await lab.until('the stopped VMs', async () =>
+		(await lab.readList())?.vms?.every(({ state }) => state === 'stopped'),
+	);
+	const { ok, text } = await lab.run('restart-vms');
+	assert.ok(ok, text);
 	const allClear = await lab.until('the all-clear', () =>
 		lab.readEvents().find(({ level }) => level === 'info'),
 	);
