@@ -19,7 +19,8 @@ export class CommandCount {
 	constructor(world: World, verdicts: Verdicts, { setup, steps }: Story) {
 		[this.#world, this.#verdicts] = [world, verdicts];
 		const hasBmcs = setup.defaults === 'with-bmcs' && !steps.some((one) => /bmc/.test(one.do));
-		this.#applies = hasBmcs && steps.length === 1;
+		// Until a nova-compute that was late has checked its VMs, `restart-vms` asks to be run again.
+		this.#applies = hasBmcs && steps.length === 1 && steps[0]?.do !== 'late-nova-compute';
 	}
 
 	onCommand(words: readonly string[], hosts: readonly string[]): void {
