@@ -114,8 +114,10 @@ describe('hostmonitor', () => {
 				: { json: { segments: [], notifications: [] } };
 		});
 		const config = shared.writeConfig({ masakari: { endpoint, auth: 'none' } });
-		const online = await runCli(0, 'validate --online', config);
-		assert.match(online, /^ {2}Masakari: reachable/m);
+		// The command fails all the same, because this server answers its trial notification with 200.
+		const { all } = await shared.run('scripts/hostmonitor', ['validate', '--online'], config);
+		assert.match(all, /^ {2}Masakari: reachable/m);
+		assert.doesNotMatch(all, /masakari-unreadable/);
 	});
 
 	test('validate --online is ready to act in mode observe, once no point is open', async (t) => {
