@@ -70,7 +70,7 @@ describe('an operator orders a power-off', () => {
 	] as const)
 		test(`the VM of a host that ${how} runs again after the one command that is offered`, async () => {
 			const bmc = bmcs.get(host) ?? assert.fail(host);
-			const vm = await testbed.nova.bootVm(`of-${host}`, host);
+			const vm = await testbed.nova.bootVm(`of-${host}`, host, testbed.nova.localDisk);
 			await failures[how](host);
 			bmc.setHostPids(testbed.pids(host));
 			await testbed.until(
