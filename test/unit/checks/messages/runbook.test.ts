@@ -22,7 +22,7 @@ test('each code is in exactly one heading of the runbook, and no heading has an 
 
 test("each code's entry begins with the block that quotes its alert and its level", () => {
 	const entryStart = (code: string) =>
-		new RegExp(`^### \`${code}\`\n\n<!-- generated: alert(-summary)? ${code} -->$`, 'm');
+		new RegExp(`^### \`${code}\`\n\n<!-- generated: alert ${code} -->$`, 'm');
 	assert.deepEqual(
 		findingCodes.filter((code) => !entryStart(code).test(page)),
 		[],
@@ -36,15 +36,14 @@ test('a search of the page for a code in brackets, as an alert has it, finds its
 	);
 });
 
-test('an entry that quotes only the summary has written steps', () => {
-	const withoutSteps = /generated: alert-summary \S+ -->\n\n.*\n\n<!-- end generated -->\n+(#|$)/g;
+test('each entry has written steps', () => {
+	const withoutSteps = /generated: alert \S+ -->\n\n.*\n\n<!-- end generated -->\n+(#|$)/g;
 	assert.equal(page.match(withoutSteps), null);
 });
 
-test('a quoted alert has the levels of all its samples, and its commands as code', () => {
+test('a quoted alert has only its summary, and the levels of all its samples', () => {
 	const quote = quotedAlert('lock-stuck', everyFinding) ?? '';
-	assert.match(quote, /^> \*\*Critical:\*\* .*\n>\n> \*\*Next:\*\* .*`consul kv get [^`]+`\n/);
-	assert.match(quote, /\n> .*`consul kv delete hostmonitor\/lock`$/);
+	assert.match(quote, /^> \*\*Critical:\*\* [^.]+\. \[lock-stuck\]$/);
 	assert.match(quotedAlert('certificate-ends', everyFinding) ?? '', /\*Warning or critical:\*/);
 	assert.equal(quotedAlert('no-such-code', everyFinding), undefined);
 });
