@@ -1,8 +1,9 @@
 /** Builds the manual as a web site, with Sphinx. Sphinx and Mermaid are fetched into `.cache/` once. */
 
 import { createHash } from 'node:crypto';
-import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { build } from 'esbuild';
 import { execa } from 'execa';
 import { fromRoot, readRepositoryFile } from '#cli/repository.ts';
 import { cacheDirectory, ensureCachedFolder } from '../build/cached.ts';
@@ -31,6 +32,25 @@ const fetchMermaid = () =>
 		await execa({ cwd })`tar -xzf ${stdout.trim()} --strip-components=1`;
 	});
 
+/** The libraries that the search's script contains. Their licences stand beside it. */
+const searchLicenses = { minisearch: 'LICENSE.txt', stemmer: 'license' };
+
+/** Compiles the scripts in `browser/`. `sections` is the JSON that `conf.py` has written. */
+async function writeScripts(outDir: string, sections: string): Promise<void> {
+	await build({
+		entryPoints: {
+			'_static/phone': fromRoot('scripts/dev/site/browser/phone.ts'),
+			search: fromRoot('scripts/dev/site/browser/search.ts'),
+		},
+		define: { manualSections: sections },
+		bundle: true,
+		minify: true,
+		outdir: outDir,
+	});
+	for (const [name, file] of Object.entries(searchLicenses))
+		await cp(fromRoot(`node_modules/${name}/${file}`), join(outDir, `LICENSE-${name}`));
+}
+
 /** Replaces `outDir` with the site. Throws on any warning of Sphinx. */
 export async function buildSite(version: string, outDir: string): Promise<void> {
 	const { pages, files } = readSources();
@@ -52,6 +72,7 @@ export async function buildSite(version: string, outDir: string): Promise<void> 
 			...['--conf-dir', fromRoot('scripts/dev/site'), '--doctree-dir', join(sourceDir, '.trees')],
 			...['--define', `html_title=hostmonitor ${version}`, sourceDir, outDir],
 		]);
+		await writeScripts(outDir, await readFile(join(sourceDir, 'sections.json'), 'utf8'));
 		await cp(join(mermaidDir, 'dist/mermaid.tiny.js'), join(outDir, 'mermaid/mermaid.tiny.js'));
 		await cp(join(mermaidDir, 'LICENSE'), join(outDir, 'mermaid/LICENSE'));
 		await cp(fromRoot('LICENSE'), join(outDir, 'LICENSE'));

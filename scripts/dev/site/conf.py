@@ -1,11 +1,11 @@
 """Sphinx's configuration for the manual. `pages.ts` has prepared the pages, and has resolved their links."""
 
+import json
 import re
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, TypedDict
 
 from docutils import nodes
-from sphinx import addnodes
 from sphinx.application import Sphinx
 from sphinx.transforms import SphinxTransform
 
@@ -25,7 +25,10 @@ copybutton_line_continuation_character = "\\"
 html_theme = "furo"
 html_static_path = ["static"]
 html_css_files = ["manual.css"]
-html_js_files = ["phone.js", "definitions.js"]
+# `build.ts` compiles the scripts.
+html_js_files = ["phone.js"]
+templates_path = ["templates"]
+html_additional_pages = {"search": "search.html"}
 html_copy_source = False
 html_show_copyright = False
 html_use_index = False
@@ -41,38 +44,65 @@ class GitHubAnchors(SphinxTransform):  # type: ignore[misc]
             section["ids"] = [section["slug"]]
 
 
-class Definitions(SphinxTransform):  # type: ignore[misc]
-    """Indexes where each code, setting, key, metric, command and option is defined, for `definitions.js`."""
+class Section(TypedDict):
+    """What the search can find. `browser/search-index.ts` has the same type."""
+
+    url: str
+    page: str
+    heading: str
+    text: str
+    names: list[str]
+
+
+sections: list[Section] = []
+
+
+class Sections(SphinxTransform):  # type: ignore[misc]
+    """Lists a page's sections for the search. A row that defines a name is a section too, and gets an anchor."""
 
     default_priority = GitHubAnchors.default_priority + 1
 
     def apply(self, **_: Any) -> None:
+        for name, row in self.defining_rows():
+            self.add(row["ids"][0], name, row.children[1:], [name])
+        for section in self.document.findall(nodes.section):
+            heading, *body = (child for child in section.children if not isinstance(child, nodes.section))
+            self.add(section["slug"], heading.astext(), body, list(self.names_of(section)))
+
+    def add(self, anchor: str, heading: str, body: list[nodes.Node], names: list[str]) -> None:
         page = self.env.docname
-        is_reference = page.startswith("reference/")
-        definitions = [
-            *(self.headings() if is_reference or page == "runbook" else ()),
-            *(self.commands() if page == "reference/commands" else ()),
-            # The tables of the commands describe JSON, and begin with names that are defined elsewhere.
-            *(self.rows() if page == "events" or (is_reference and page != "reference/commands") else ()),
-        ]
-        self.document += addnodes.index(
-            entries=[("single", name, anchor, "main", None) for name, anchor in definitions]
+        if page == "reference/settings":
+            # YAML shows only the last part of a setting's name.
+            names += [name.rpartition(".")[2] for name in names]
+        if page == "reference/kv":
+            names += [f"hostmonitor/{name}" for name in names]
+        sections.append(
+            {
+                "url": f"{page}.html#{anchor}",
+                "page": self.document.next_node(nodes.title).astext(),
+                "heading": heading,
+                "text": " ".join(" ".join(map(text_of, body)).split()),
+                "names": [name.lower() for name in names],
+            }
         )
 
-    def headings(self) -> Iterator[tuple[str, str]]:
-        for section in self.document.findall(nodes.section):
-            if name := sole_code(section[0]):
-                yield name, section["slug"]
+    def names_of(self, section: nodes.section) -> Iterator[str]:
+        """Yields the code or the key in a section's heading, or the command and the options of its help."""
+        page = self.env.docname
+        if (page == "runbook" or page.startswith("reference/")) and (name := sole_code(section[0])):
+            yield name
+        if page == "reference/commands":
+            for block in section.children:
+                if usage := re.match(r"usage: (hostmonitor ([a-z-]*))", block.astext()):
+                    yield from usage.groups() if usage[2] else ()
+                    yield from re.findall(r"^  (--[\w-]+)", block.astext(), re.MULTILINE)
 
-    def commands(self) -> Iterator[tuple[str, str]]:
-        for block in self.document.findall(nodes.literal_block):
-            if usage := re.match(r"usage: hostmonitor ([a-z-]*)", block.astext()):
-                names = [usage[1], f"hostmonitor {usage[1]}"] if usage[1] else []
-                options = re.findall(r"^  (--[\w-]+)", block.astext(), re.MULTILINE)
-                yield from ((name, block.parent["slug"]) for name in names + options)
-
-    def rows(self) -> Iterator[tuple[str, str]]:
-        """Also gives these rows an anchor. Of rows with the same name, the first is the definition."""
+    def defining_rows(self) -> Iterator[tuple[str, nodes.row]]:
+        """Of rows with the same name, the first is the definition."""
+        page = self.env.docname
+        # The tables of the commands describe JSON, and begin with names that are defined elsewhere.
+        if page != "events" and (not page.startswith("reference/") or page == "reference/commands"):
+            return
         anchors: set[str] = set()
         for body in self.document.findall(nodes.tbody):
             for row in body.children:
@@ -80,7 +110,7 @@ class Definitions(SphinxTransform):  # type: ignore[misc]
                 if name and (anchor := nodes.make_id(f"row {name}")) not in anchors:
                     anchors.add(anchor)
                     row["ids"] = [anchor]
-                    yield name, anchor
+                    yield name, row
 
 
 def sole_code(node: nodes.Element) -> str | None:
@@ -89,6 +119,22 @@ def sole_code(node: nodes.Element) -> str | None:
     return str(code.astext()) if code and code.astext() == node.astext() else None
 
 
+def text_of(node: nodes.Node) -> str:
+    """Returns the text that a reader sees, without the rows that are sections of their own."""
+    if isinstance(node, nodes.raw) or (isinstance(node, nodes.row) and node["ids"]):
+        return ""
+    if isinstance(node, nodes.TextElement):
+        return str(node.astext())
+    return " ".join(map(text_of, node.children))
+
+
+def write_sections(app: Sphinx, _: Exception | None) -> None:
+    (app.srcdir / "sections.json").write_text(json.dumps(sections))
+
+
 def setup(app: Sphinx) -> None:
     app.add_transform(GitHubAnchors)
-    app.add_transform(Definitions)
+    app.add_transform(Sections)
+    # Sphinx's own search ranks only whole pages.
+    app.connect("builder-inited", lambda app: setattr(app.builder, "search", False))
+    app.connect("build-finished", write_sections)

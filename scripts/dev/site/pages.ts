@@ -51,8 +51,7 @@ const codeOrLinkTarget = /^ *```.*?^ *```|`[^`\n]*`|(?<=\]\()(?![a-z]+:|#)([^\s)
 function withDiagrams(markdown: string, page: string): string {
 	const drawn = markdown.replace(/^```mermaid\n(.*?)^```$/gms, (_, source: string) => {
 		const escaped = source.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
-		// After a search, Sphinx would otherwise put its marks into the source before Mermaid reads it.
-		return `<pre class="mermaid nohighlight">\n${escaped}</pre>`;
+		return `<pre class="mermaid">\n${escaped}</pre>`;
 	});
 	const script = relative(dirname(sitePathOf(page)), 'mermaid/mermaid.tiny.js');
 	return drawn === markdown ? markdown : `${drawn}\n<script src="${script}"></script>\n`;
