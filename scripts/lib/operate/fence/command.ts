@@ -55,6 +55,9 @@ function warningLines(host: string, { reads, settings, stored }: World): string[
 	return [
 		`${host} is powered off without a shutdown, and then on again. Recoveries are paused until it is down.`,
 		'If its entry in fencing.yaml is wrong, another machine loses its power instead, with all its VMs.',
+		...(settings.fencing.mode === 'verify'
+			? ['With fencing.mode: verify, this tests the power-off that recover --power-off orders.']
+			: []),
 		...(hub?.ok && hub.liveVoters.has(host)
 			? [`${host} is also a controller: its other services stop, and may raise alerts.`]
 			: []),
@@ -166,7 +169,8 @@ async function run(call: Call, { values, operands }: Arguments<typeof options>):
 	const power = fencingSettings.mode === 'none' ? null : await operator.fence.readPower(host);
 	const world = await observeWithMasakari(operator);
 	const nova = await readHostInNova(host, world, operator);
-	const refusals = decideRefusals({ host, world, nova, power });
+	const powerOffObstacle = operator.fence.powerOffObstacles([host]).get(host);
+	const refusals = decideRefusals({ host, world, nova, power, powerOffObstacle });
 	if (refusals.length > 0 || fencingSettings.mode === 'none') {
 		const list = refusals.map((refusal) => `- ${refusal}`);
 		throw new InputError([`${host} cannot be tested. Nothing was changed.`, ...list].join('\n'));
@@ -206,8 +210,9 @@ export const fence = defineCommand({
 		],
 		[
 			'HOST must be up, be disabled in Nova, and have no VMs. It must not be this controller,',
-			'and Consul must keep its quorum without it. The test needs fencing.mode: power-off,',
-			'and also works with mode: observe.',
+			'and Consul must keep its quorum without it. The test works with fencing.mode:',
+			'power-off or verify, and also with mode: observe. With verify, it shows whether',
+			'`recover --power-off` would work.',
 		],
 		[
 			'Masakari is not notified. The test puts HOST into maintenance until it is back, and',

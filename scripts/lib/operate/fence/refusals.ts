@@ -28,6 +28,8 @@ export interface TestFacts {
 	readonly nova: HostInNova;
 	/** Null if fencing is disabled. */
 	readonly power: PowerReading | null;
+	/** Why its entry in fencing.yaml can only read the power, as may be intended with `verify`. */
+	readonly powerOffObstacle: string | undefined;
 }
 
 export function isUpEverywhere(host: string, world: World): boolean {
@@ -35,9 +37,10 @@ export function isUpEverywhere(host: string, world: World): boolean {
 	return upDespiteConsul.length === 0 && Object.values(vector).every((health) => health === 'up');
 }
 
-function* hostRefusals({ host, world, power }: TestFacts): Generator<string> {
-	if (world.settings.fencing.mode !== 'power-off')
-		yield 'fencing.mode is not power-off, so no recovery powers a host off. See docs/fencing.md';
+function* hostRefusals({ host, world, power, powerOffObstacle }: TestFacts): Generator<string> {
+	if (world.settings.fencing.mode === 'none')
+		yield 'fencing.mode is none, so hostmonitor uses no BMC. See docs/fencing.md';
+	if (powerOffObstacle !== undefined) yield `hostmonitor cannot power it off: ${powerOffObstacle}`;
 	if (host === world.self)
 		yield 'it is this controller, which could not switch itself on again. Run the test on another controller';
 	if (!isUpEverywhere(host, world)) {
