@@ -30,6 +30,8 @@ before(async () => {
 		snapshot: { left: { [markup]: '' } },
 	});
 	await writePage('changed', ...small, '--failure', 'switch-restart', '--set', 'storm.at_once=5');
+	const large = writeInventedCloud(dir, { hosts: hostsInRacks(5, 10) });
+	await writePage('sample', ...large, '--failure', 'network');
 	browser = await openBrowser();
 });
 after(async () => {
@@ -47,6 +49,15 @@ const failureButton = (page: Page, name: string) =>
 
 test('the page for 40 hosts is smaller than 1 MB', () => {
 	assert.ok(statSync(join(dir, 'whole.html')).size < 1e6);
+});
+
+test('only its owner can read the page', () => {
+	assert.equal(statSync(join(dir, 'whole.html')).mode & 0o777, 0o600);
+});
+
+test('the map of a sample has only the hosts that were simulated', async (t) => {
+	const page = await openPage(t, 'sample');
+	assert.equal(await page.getByRole('img', { name: /^r\d-n/ }).count(), 40);
 });
 
 test('clicking a failure shows its outcome, and the slider shows its start and its repair', async (t) => {

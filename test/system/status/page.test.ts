@@ -186,6 +186,30 @@ test('a short name opens its host, and the search finds a controller', async (t)
 	await untilShown(page, '#host', /^ctl2.*This is a controller/);
 });
 
+test('a full name finds a host that has a short one, and the next search replaces it', async (t) => {
+	const page = await open(t, healthy);
+	for (const host of ['r2-n3', 'r4-n1']) {
+		await page.keyboard.type(`/${host}.example.org\n`);
+		await untilShown(page, '#host-name:focus', host);
+	}
+});
+
+test("a host's panel says so if the page lacks older records, and names the command that has them", async (t) => {
+	const cloud = healthyCloud();
+	cloud.scheduler.publishesReports = true;
+	// Each of these 42 outages has a record, and the page reads only 40.
+	for (const host of cloud.hosts.slice(0, 14))
+		for (const at of [60, 400, 740]) cloud.networks.cut(host, at, at + 100, ['storage']);
+	const status = await statusAt(cloud, 1000);
+	assert.deepEqual(
+		[status.cloud?.lacksOutages, failedEvacuation.cloud?.lacksOutages],
+		[true, false],
+	);
+	const page = await open(t, status, { hash: '#host=r1-n1' });
+	await untilShown(page, '#host', /an outage may be missing.*run: hostmonitor history r1-n1/);
+	await untilShown(page, '#outages', /an outage may be missing/);
+});
+
 test('a page that is opened as a file outlasts the absence of that file', async (t) => {
 	const writtenAt = write(healthy);
 	const page = await browser.newPage();
@@ -215,6 +239,18 @@ test('a selected command outlasts the reload of a page that is opened as a file'
 	await page.locator('#problems code').first().selectText();
 	const selected = await page.evaluate('String(getSelection())');
 	await Promise.all([page.waitForEvent('load'), page.clock.fastForward(10_000)]);
+	assert.match(`${selected}`, /^hostmonitor /);
+	assert.equal(await page.evaluate('String(getSelection())'), selected);
+});
+
+test("a command that is selected in a host's panel outlasts a refresh from a web server", async (t) => {
+	const now = write(failedSwitch);
+	const page = await openCheckedPage(t, browser, `${serverUrl()}#host=r1-n3`, { now });
+	await page.locator('#host code').last().selectText();
+	const selected = await page.evaluate('String(getSelection())');
+	write(failedEvacuation, { writtenAt: now + 10_000 });
+	await page.clock.fastForward(10_000);
+	await untilShown(page, '#problems', 'recovery-failed');
 	assert.match(`${selected}`, /^hostmonitor /);
 	assert.equal(await page.evaluate('String(getSelection())'), selected);
 });

@@ -1,6 +1,6 @@
 /** Makes the manual usable for somebody who is on call, and has only a phone. */
 
-import { element } from '#cli/page/browser/dom.ts';
+import { element, wholeWords } from '#cli/page/browser/dom.ts';
 
 /** sphinx-copybutton declares this icon. */
 declare const iconCopy: string;
@@ -29,21 +29,13 @@ function addCopyButtons(): void {
 	}
 }
 
-/** A block of commands wraps, and a browser would also break its lines at the hyphens of `--dry-run`. */
+/** A block of commands wraps, but only between its words. */
 function keepWordsWhole(): void {
 	for (const block of document.querySelectorAll('.highlight-sh pre')) {
 		const walker = document.createTreeWalker(block, NodeFilter.SHOW_TEXT);
 		const texts: Text[] = [];
 		while (walker.nextNode()) texts.push(walker.currentNode as Text);
-		for (const text of texts) {
-			const parts = text.data.split(/(\S*-\S*)/);
-			const isWord = (index: number) => index % 2 === 1;
-			text.replaceWith(
-				...parts.map((part, i) =>
-					isWord(i) ? element('span', { className: 'word' }, part) : part,
-				),
-			);
-		}
+		for (const text of texts) text.replaceWith(...wholeWords(text.data));
 	}
 }
 

@@ -53,11 +53,11 @@ async function readForText({ kv }: OperatorContext, world: World) {
 const maxRecordsOnPage = 40;
 
 async function readForPage(operator: OperatorContext, world: World) {
-	const [{ downtime, error }, projects] = await Promise.all([
+	const [{ downtime, isPartial, error }, projects] = await Promise.all([
 		readRecentDowntime(operator.kv, world, maxRecordsOnPage),
 		vmLists(world.stored).length > 0 ? readStoredProjectNames(operator) : new Map<string, string>(),
 	]);
-	return { downtime, downtimeError: error, projects };
+	return { downtime, isDowntimePartial: isPartial, downtimeError: error, projects };
 }
 
 /**

@@ -36,6 +36,8 @@ export interface PageCloud {
 	readonly vmGaps: readonly string[];
 	/** The newest first, without their timelines. */
 	readonly outages: readonly Omit<PageOutage, 'timeline' | 'advice'>[];
+	/** Not all records of downtime were read, so an outage may be missing, or lack its true start. */
+	readonly lacksOutages: boolean;
 	readonly notes: readonly string[];
 }
 

@@ -1,6 +1,13 @@
 /** Selects a failure, and draws its panel: result, explanation, events and the operator's steps. */
 
-import { button, buttonsIn, element, fill, listItems } from '../../../page/browser/dom.ts';
+import {
+	button,
+	buttonsIn,
+	element,
+	fill,
+	listItems,
+	wholeWords,
+} from '../../../page/browser/dom.ts';
 import { badge, durationText } from '../../../page/browser/labels.ts';
 import type { FailureReport } from '../../failure-report.ts';
 import type { FailureRow } from '../../report.ts';
@@ -63,7 +70,7 @@ function drawOperatorSteps({ attempts, comes: operatorArrivesAt }: FailureReport
 	const heading = `Operator's response, simulated after ${durationText(operatorArrivesAt)}`;
 	const steps = attempts.map(({ action, command, result }) => [
 		element('p', {}, action, command ? ':' : '.'),
-		command ? element('pre', {}, command) : '',
+		command ? element('pre', {}, wholeWords(command)) : '',
 		element('p', {}, 'Result: ', element('b', {}, result), '.'),
 	]);
 	fill('help', steps.length > 0 ? element('h3', {}, heading) : '', steps);

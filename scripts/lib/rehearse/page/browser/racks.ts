@@ -69,9 +69,19 @@ function rackAt({ name, hosts }: Rack, layout: RackLayout, moment: Moment): HTML
 	return rackBox(name, layout, tiles);
 }
 
+/** The failure of a whole network is simulated with a sample of a large cloud. The other hosts would look healthy. */
+function shownRacks(affectedHosts: ReadonlyMap<string, unknown>): readonly Rack[] {
+	if (selection.row.id !== 'network') return cloud.racks;
+	const isShown = (host: string) => affectedHosts.has(host) || excludedHosts.has(host);
+	return cloud.racks
+		.map((rack) => ({ ...rack, hosts: rack.hosts.filter(isShown) }))
+		.filter(({ hosts }) => hosts.length > 0);
+}
+
 export function drawRacks(): void {
-	const { racks, controllers } = cloud;
 	const { links: lostNetworkChanges, states, fates: outcomes } = selectedReport();
+	const affectedHosts = valuesAt(lostNetworkChanges, Infinity);
+	const racks = shownRacks(affectedHosts);
 	const container = byId('racks');
 	const width = container.clientWidth;
 
@@ -88,7 +98,6 @@ export function drawRacks(): void {
 	};
 
 	// If space is short, at most two affected racks show their host names. They come first.
-	const affectedHosts = valuesAt(lostNetworkChanges, Infinity);
 	const affectedRacks = racks.filter(({ hosts }) => hosts.some((host) => affectedHosts.has(host)));
 	const hasTallRack = racks.some(({ hosts }) => hosts.length > 16);
 	const lacksSpace = hasTallRack || racks.length * Math.max(148, rackWidth + 8) > width;
@@ -97,7 +106,7 @@ export function drawRacks(): void {
 	const othersLayout = hasTallRack || others.length > 6 ? 'wide' : '';
 	fill(
 		'racks',
-		rackAt({ name: 'controllers', hosts: controllers }, 'wide', moment),
+		rackAt({ name: 'controllers', hosts: cloud.controllers }, 'wide', moment),
 		detailed.map((rack) => rackAt(rack, hasTallRack ? 'tall' : '', moment)),
 		element(
 			'div',

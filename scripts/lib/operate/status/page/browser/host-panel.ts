@@ -5,7 +5,7 @@ import { badge, durationText } from '../../../../page/browser/labels.ts';
 import { healthSymbols } from '../../../../page/browser/tiles.ts';
 import type { PageCloud, PageHost, PageOutage, PageTile } from '../content.ts';
 import { vmTable } from './overview.ts';
-import { findingCard, timeText } from './parts.ts';
+import { findingCard, outagesNote, timeText } from './parts.ts';
 import { findController, findHost, tileTexts } from './racks.ts';
 import { linkToNoHost, selectedHostId } from './view.ts';
 
@@ -90,6 +90,7 @@ function hostContent(host: PageHost, cloud: PageCloud): Content {
 		vms.length > 0
 			? [element('h3', {}, 'Its VMs that are or may be down'), vmTable('host-vms', vms)]
 			: '',
+		cloud.lacksOutages ? outagesNote(`hostmonitor history ${host.id}`) : '',
 		host.outages.map(timeline),
 	];
 }

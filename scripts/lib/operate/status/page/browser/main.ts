@@ -9,7 +9,7 @@ import { drawFreshness, nextSighting } from './freshness.ts';
 import { drawHostPanel } from './host-panel.ts';
 import { drawOverview, levelOf } from './overview.ts';
 import { bestMatch, drawRacks, focusNeighbour } from './racks.ts';
-import { selectAgain } from './selection.ts';
+import { selectAgain, selectedText } from './selection.ts';
 import { linkToHost, linkToNoHost, saveView, selectedHostId, tileIdOf, view } from './view.ts';
 
 const search = byId('search') as HTMLInputElement;
@@ -40,7 +40,10 @@ function draw(): void {
 function show(next: StatusPage): void {
 	page = next;
 	view.sighting = nextSighting(view.sighting, page, Date.now());
+	const selected = selectedText();
 	draw();
+	// A host's panel is drawn anew whenever the age of its outage changes.
+	if (selected && selectedText()?.text !== selected.text) selectAgain(selected);
 }
 
 /** The query with which a page that is opened as a file loads itself into a hidden frame. */
@@ -103,6 +106,12 @@ function onClick({ target }: MouseEvent): void {
 	draw();
 }
 
+/** Selects the last query, so that the next one replaces it. */
+function beginSearch(): void {
+	search.focus();
+	search.select();
+}
+
 function onKeyDown(event: KeyboardEvent): void {
 	const { key, target } = event;
 	if (event.altKey || event.ctrlKey || event.metaKey || !(target instanceof HTMLElement)) return;
@@ -110,9 +119,10 @@ function onKeyDown(event: KeyboardEvent): void {
 		const host = key === 'Enter' && page.cloud && bestMatch(page.cloud);
 		if (!host) return;
 		openerId = search.id;
+		search.select();
 		location.hash = linkToHost(host);
 	} else if (key === 'Escape' && selectedHostId() !== null) location.hash = linkToNoHost;
-	else if (key === '/') search.focus();
+	else if (key === '/') beginSearch();
 	else if (!byId('racks').contains(target) || !focusNeighbour(target, key)) return;
 	event.preventDefault();
 }

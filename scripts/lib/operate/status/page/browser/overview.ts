@@ -3,7 +3,7 @@
 import { byId, type Content, element, fillIfChanged } from '../../../../page/browser/dom.ts';
 import { shortName } from '../../../../page/browser/tiles.ts';
 import type { PageCloud, PageProblem, PageVm } from '../content.ts';
-import { findingCard, levels, shortened, table, timeText } from './parts.ts';
+import { findingCard, levels, outagesNote, shortened, table, timeText } from './parts.ts';
 import { hostsOf, matchingVms } from './racks.ts';
 import { linkToHost } from './view.ts';
 
@@ -103,9 +103,10 @@ function drawOutages(cloud: PageCloud): void {
 		duration,
 		outcome,
 	]);
-	byId('outages').hidden = rows.length === 0;
+	byId('outages').hidden = rows.length === 0 && !cloud.lacksOutages;
 	const head = ['began (UTC)', 'host', 'duration', 'outcome'];
-	fillIfChanged('outages', element('h2', {}, 'Recent outages'), table(head, rows), showAll);
+	const note = cloud.lacksOutages ? outagesNote('hostmonitor history') : '';
+	fillIfChanged('outages', element('h2', {}, 'Recent outages'), table(head, rows), showAll, note);
 }
 
 export function drawOverview(cloud: PageCloud): void {

@@ -1,6 +1,6 @@
 /** The elements that several sections of the page have: findings, tables and long lists. */
 
-import { type Content, element } from '../../../../page/browser/dom.ts';
+import { type Content, element, wholeWords } from '../../../../page/browser/dom.ts';
 import type { PageFinding } from '../content.ts';
 import { view } from './view.ts';
 
@@ -46,15 +46,25 @@ export function table(head: readonly string[], rows: readonly (readonly Content[
 	);
 }
 
+const codeOf = (text: string): HTMLElement => element('code', {}, wholeWords(text));
+
+/** Says that the outages on the page are not all, and which command has them all. */
+export const outagesNote = (command: string): HTMLElement =>
+	element(
+		'p',
+		{ className: 'evidence' },
+		'This page has only a part of the records, so an outage may be missing here, or look shorter than it was. For all outages, run: ',
+		codeOf(command),
+	);
+
 /** A finding has no `fix` if its command is too dangerous for a program to run, or if it has several. */
 const commandPattern = /(?<=\brun: )(.+?)(?=\. [A-Z]|$)/;
 
 /** Marks the commands in a text, so that one click selects each. */
 function withCommand(text: string, fix: string | null): Content {
 	const at = fix ? text.lastIndexOf(fix) : -1;
-	if (fix && at >= 0)
-		return [text.slice(0, at), element('code', {}, fix), text.slice(at + fix.length)];
-	return text.split(commandPattern).map((part, i) => (i % 2 ? element('code', {}, part) : part));
+	if (fix && at >= 0) return [text.slice(0, at), codeOf(fix), text.slice(at + fix.length)];
+	return text.split(commandPattern).map((part, i) => (i % 2 ? codeOf(part) : part));
 }
 
 export const levels = {
@@ -80,7 +90,7 @@ export function findingCard(
 	);
 	const rest = [
 		details && element('p', {}, withCommand(details, fix)),
-		element('p', {}, 'More: ', element('code', {}, more)),
+		element('p', {}, 'More: ', codeOf(more)),
 	];
 	return element(
 		'article',

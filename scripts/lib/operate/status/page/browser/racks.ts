@@ -38,14 +38,19 @@ const maxHostsInColumn = 20;
 
 export const hostsOf = ({ racks }: PageCloud): PageHost[] => racks.flatMap(({ hosts }) => hosts);
 
-/** Finds a host by its id, or by the short name that the page shows, unless several have that. */
+/** An alert or a ticket may have the full name of a host that Consul knows by its short one. */
+const isFullNameOf = (id: string, typed: string): boolean => typed.startsWith(`${id}.`);
+
+/** Finds a host by its id, by its full name, or by the short name that the page shows, unless several have that. */
 function findByName<T>(
 	items: readonly T[],
 	idOf: (item: T) => string,
 	typed: string,
 ): T | undefined {
 	const name = typed.toLowerCase();
-	const namesakes = items.filter((item) => shortName(idOf(item)) === name);
+	const namesakes = items.filter(
+		(item) => shortName(idOf(item)) === name || isFullNameOf(idOf(item), name),
+	);
 	return items.find((item) => idOf(item) === name) ?? (namesakes[1] ? undefined : namesakes[0]);
 }
 
@@ -71,7 +76,8 @@ export function matchingVms({ downVms }: PageCloud): PageVm[] {
 		({ id, fullName, project, projectId, host }) =>
 			[id, projectId.toLowerCase()].some(isIdOf) ||
 			(project !== projectId && project !== '-' && project.toLowerCase().includes(query)) ||
-			[fullName.toLowerCase(), host].some((name) => name.includes(query)),
+			[fullName.toLowerCase(), host].some((name) => name.includes(query)) ||
+			isFullNameOf(host, query),
 	);
 }
 
@@ -80,14 +86,17 @@ function matchingRacks(cloud: PageCloud): readonly PageRack[] {
 	const [{ racks }, vms] = [cloud, matchingVms(cloud)];
 	const query = view.query.trim().toLowerCase();
 	const hostsOfVms = new Set(vms.map(({ host }) => host));
-	const matches = ({ id }: PageHost) => id.includes(query) || hostsOfVms.has(id);
+	const matches = ({ id }: PageHost) =>
+		id.includes(query) || isFullNameOf(id, query) || hostsOfVms.has(id);
 	return racks
 		.map(({ name, hosts }) => ({ name, hosts: hosts.filter(matches) }))
 		.filter(({ hosts }) => hosts.length > 0);
 }
 
-const matchingControllers = ({ controllers }: PageCloud): PageTile[] =>
-	controllers.filter(({ name }) => name.includes(view.query.trim().toLowerCase()));
+function matchingControllers({ controllers }: PageCloud): PageTile[] {
+	const query = view.query.trim().toLowerCase();
+	return controllers.filter(({ name }) => name.includes(query) || isFullNameOf(name, query));
+}
 
 /** Returns the id of the host or controller that Enter selects in the search field. */
 export function bestMatch(cloud: PageCloud): string | undefined {

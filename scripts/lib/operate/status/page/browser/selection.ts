@@ -1,4 +1,4 @@
-/** Keeps selected text, such as a command that is about to be copied, across the reload of a page that is open as a file. */
+/** Keeps selected text, such as a command that is about to be copied, when the page is drawn or loaded anew. */
 
 export interface SelectedText {
 	/** The nearest element around it that has an id. */
