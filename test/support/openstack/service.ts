@@ -18,6 +18,7 @@ import {
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { eventually } from '../eventually.ts';
 import {
@@ -182,11 +183,14 @@ export function createService(site: Site, spec: ServiceSpec): Service {
 	const { name, isReady, signals = { stop: 'SIGTERM', orphan: 'KILL' } } = spec;
 	const logFile = site.path('log', `${name}.out`);
 	let child: ChildProcess | undefined;
+	let lastChild: ChildProcess | undefined;
 
 	const start = async () => {
+		if (lastChild !== undefined && child === undefined) await untilGroupHasEnded(lastChild);
 		if (child !== undefined) throw new Error(`${name} runs already`);
 		const started = launch(site, spec, logFile, signals.orphan);
 		child = started;
+		lastChild = started;
 		started.once('exit', () => {
 			if (child === started) child = undefined;
 		});
@@ -235,13 +239,25 @@ function launch(
 	}
 }
 
-function killGroup({ pid }: ChildProcess): void {
-	if (pid === undefined) return;
+/** Returns false if no process of the group is left. */
+function signalGroup({ pid }: ChildProcess, signal: 'SIGKILL' | 0): boolean {
 	try {
-		process.kill(-pid, 'SIGKILL');
+		return pid !== undefined && process.kill(-pid, signal);
 	} catch {
-		// No process of the group is left.
+		return false;
 	}
+}
+
+const killGroup = (leader: ChildProcess): void => void signalGroup(leader, 'SIGKILL');
+
+/**
+ * A killed worker outlives its master for a moment, and still listens. A new master would then end with
+ * "Address already in use", perhaps after the old socket has made it look ready. The wait has a limit,
+ * because in a container without an init process the dead workers stay in their group as zombies.
+ */
+async function untilGroupHasEnded(leader: ChildProcess): Promise<void> {
+	const deadline = performance.now() + STOP_TIMEOUT_MS;
+	while (signalGroup(leader, 0) && performance.now() < deadline) await sleep(20);
 }
 
 /** Stops a service until `during` is over, so that no phase depends on the machine's speed. */
