@@ -186,8 +186,10 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 		});
 		await t.test('the step that restart-vms prints brings back the last VM', async () => {
 			const { id } = await untilState(lab, 'is-resized', 'resized');
-			assertNames((await lab.run('restart-vms')).text, [`server resize confirm ${id}`]);
-			await lab.request('is-resized', 'confirmResize');
+			const confirm = `openstack server resize confirm ${id}`;
+			assertNames((await lab.run('restart-vms')).text, [confirm]);
+			const confirmed = await lab.openstack(confirm);
+			assert.ok(confirmed.ok, confirmed.text);
 			await untilState(lab, 'is-resized', 'stopped');
 			// The first run has started the VM in ERROR, which counts once nova-compute has checked it.
 			await lab.until('that check', async () => {

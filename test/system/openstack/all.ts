@@ -8,6 +8,7 @@ import './vms.test.ts';
 import './nova.test.ts';
 import './availability.test.ts';
 import './projects.test.ts';
+import './token-login.test.ts';
 import './nova-contract.test.ts';
 import './client.test.ts';
 import './contract.test.ts';
