@@ -28,8 +28,8 @@ describeNovaContract('the real Nova', async () => {
 		downHost,
 		strandedVm,
 		crashedVm,
-		olderVm: await nova.bootVm('older', host),
-		newerVm: await nova.bootVm('newer', host),
+		olderVm: await nova.bootVm('older', host, nova.localDisk),
+		newerVm: await nova.bootVm('newer', host, nova.localDisk),
 		killCompute: () => compute.kill(),
 		bootHost: async () => {
 			shutDownAtNextStart(openstack.site, host, [strandedVm, crashedVm]);
