@@ -10,24 +10,21 @@
  */
 
 import { parseArgs } from 'node:util';
-import { runFireDrill } from './demo/fire-drill.ts';
 import { runOpenStackScenario } from './demo/openstack-scenario.ts';
 import { setUpOpenStackDemo } from './demo/openstack-testbed.ts';
 import { openPrinter, runMainAndExit } from './demo/terminal.ts';
 
-const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | --drill
+const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N]
 
   --json    print one JSON object per line
   --kept    use Consul's default gossip timing, as on existing clusters without consul.d/fast-gossip.json
-  --more N  afterwards fail N more hosts, which lose power and hang in turn; 9 gives five timings of each
-  --drill   run only the failover test of docs/checklist.md#test-a-failover`;
+  --more N  afterwards fail N more hosts, which lose power and hang in turn; 9 gives five timings of each`;
 
 async function main(): Promise<number> {
 	const boolean = { type: 'boolean' } as const;
 	const { values } = parseArgs({
 		options: {
 			json: boolean,
-			drill: boolean,
 			kept: boolean,
 			more: { type: 'string' },
 			help: boolean,
@@ -43,9 +40,7 @@ async function main(): Promise<number> {
 	const demo = await setUpOpenStackDemo(openPrinter({ isJson: values.json ?? false }), {
 		hasDefaultGossip: values.kept ?? false,
 	});
-	const isPassed = await (values.drill
-		? runFireDrill(demo)
-		: runOpenStackScenario(demo, extraFailures));
+	const isPassed = await runOpenStackScenario(demo, extraFailures);
 	await demo.close();
 	return isPassed ? 0 : 1;
 }

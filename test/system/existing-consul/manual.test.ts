@@ -9,14 +9,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fromRoot } from '#cli/repository.ts';
-import { consulBinary } from '#test/support/consul/agent.ts';
 import { eventually } from '#test/support/eventually.ts';
 import { providePackages } from '#test/support/package.ts';
 import { monitorUser } from '#test/support/stand-in/openstack.ts';
-import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
+import { type Hosts, sshKey } from '../hosts/hosts.ts';
+import { compute, controller, keystoneUrl, startPlainCloud } from './plain-agents.ts';
 
-const [controller, compute] = ['h1', 'h2'];
-const networks = ['management', 'tenant', 'storage'];
 const packagesDir = mkdtempSync(join(tmpdir(), 'hostmonitor-existing-'));
 let hosts: Hosts;
 
@@ -32,37 +30,6 @@ function blockOf(heading: string, language: string): string {
 	const [block = '', ...others] = text.split(`\`\`\`${language}\n`).slice(1);
 	assert.deepEqual(others, []);
 	return block.slice(0, block.indexOf('```'));
-}
-
-/** Starts an agent on each network, with Consul's default ports, and without script checks, TLS or ACLs. */
-async function startPlainAgents(host: string, hostNumber: number): Promise<void> {
-	await hosts.copy(host, consulBinary(), '/usr/bin/consul');
-	await hosts.sh(host, 'chmod 755 /usr/bin/consul; useradd --system consul');
-	for (const [index, network] of networks.entries()) {
-		const address = `10.${index}.0.1${hostNumber}`;
-		const config = {
-			datacenter: network,
-			data_dir: `/var/lib/consul-${network}`,
-			bind_addr: address,
-			client_addr: address,
-			addresses: { http: '127.0.0.1' },
-			ports: { http: 8500 + 10 * index },
-			...(host === controller
-				? { server: true, bootstrap_expect: 1 }
-				: { retry_join: [`10.${index}.0.11`], retry_interval: '1s' }),
-		};
-		const unit = `[Service]
-			User=consul
-			StateDirectory=consul-${network}
-			ExecStart=/usr/bin/consul agent -config-dir /etc/consul.d/${network}`;
-		const script = `set -e; umask 022
-			ip address add ${address}/24 dev host0
-			mkdir -p /etc/consul.d/${network}
-			cat >/etc/consul.d/${network}/consul.json
-			echo '${unit}' >/etc/systemd/system/consul-${network}.service
-			systemctl start consul-${network}`;
-		await hosts.sh(host, script, { input: JSON.stringify(config) });
-	}
 }
 
 interface Check {
@@ -86,23 +53,17 @@ const validate = () => sh('hostmonitor validate --online 2>&1 || true');
 
 before(async () => {
 	await providePackages(packagesDir);
-	hosts = await startHosts(2, 'bookworm');
-	hosts.startOnBridge('../existing-consul/openstack-beside-hosts.ts');
-	await Promise.all([startPlainAgents(controller, 1), startPlainAgents(compute, 2)]);
+	hosts = await startPlainCloud();
 	const deb = readdirSync(packagesDir).find((name) => name.endsWith('.deb')) ?? assert.fail();
 	await hosts.copy(controller, join(packagesDir, deb), `/root/${deb}`);
 	const auth = {
-		auth_url: 'http://10.77.0.1:5000/v3',
+		auth_url: keystoneUrl,
 		user_id: monitorUser.name,
 		password: monitorUser.password,
 		project_id: 'service',
 	};
 	const input = JSON.stringify({ clouds: { monitor: { auth } } });
 	await hosts.sh(controller, 'cat >/root/clouds.yaml', { input });
-	for (const port of [8500, 8510, 8520])
-		await until('a cluster', () =>
-			sh(`consul catalog nodes -http-addr=127.0.0.1:${port} | grep h2`),
-		);
 });
 after(async () => {
 	await hosts?.close();

@@ -199,10 +199,21 @@ step('step 8 returns the host to service', async () => {
 	await untilAllAreProtected("the end of Masakari's window for duplicates");
 });
 
-step('step 9 exempts compute-3 during its maintenance', async () => {
-	assert.match(await runBlock(9), /In maintenance until \S+: compute-3\./);
+step(
+	"step 9 gives the controllers an administrator's login, which only root can read",
+	async () => {
+		await runBlock(9);
+		assert.equal(await hosts.sh('h2', 'stat -c %U:%a /root/admin-clouds.yaml'), 'root:600');
+	},
+);
+
+step('step 9 drains compute-3 with that login, and exempts it during its maintenance', async () => {
+	assert.match(await runBlock(9), /1 of 1 host is drained, and in maintenance\./);
 	assert.match(await readStatus(), /2 of 3 hosts are protected/);
-	assert.match(await runBlock(9), /No longer in maintenance: compute-3\./);
+	assert.match(
+		await runBlock(9),
+		/No longer in maintenance: compute-3\..*Enabled in Nova: compute-3\./s,
+	);
 	await untilAllAreProtected('the end of the maintenance');
 });
 

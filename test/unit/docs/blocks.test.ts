@@ -25,7 +25,6 @@ function statementsOf(block: string): string[] {
 
 /** Returns the commands that a paste would run although it should have stopped. */
 function unguardedCommandsOf(block: string): string[] {
-	if (block.startsWith('( set -e;')) return [];
 	const statements = statementsOf(block).filter((one) => !preparing.test(one));
 	const commands = statements.flatMap((statement) => statement.split(' && '));
 	const afterPreview = commands.filter((_, i) =>
