@@ -37,6 +37,8 @@ export interface Verb {
 }
 
 const [management, tenant, storage] = [['management'], ['tenant'], ['storage']];
+/** One card or one bond often carries both. */
+const bond = ['management', 'tenant'];
 const outage = { on: 'cloud', lasts: [15, 900, 0.25] } as const;
 const byOwner = { on: 'host', playedWith: ['several-vms', 'auto-start'] } as const;
 const lostPower = { on: 'host', lasts: [200, 900, 0.35], needs: 'running', opens: true } as const;
@@ -87,7 +89,7 @@ const verbs = {
 		rack: 0.4,
 		lasts: [10, 600, 0.2],
 		opens: true,
-		networks: [networks, networks, networks, storage, storage, management, tenant],
+		networks: [networks, networks, networks, storage, storage, management, tenant, bond],
 	},
 	'switch-down-with-bmcs': {
 		on: 'host',

@@ -17,6 +17,8 @@ export interface Task {
 	readonly hosts: readonly string[];
 	/** The command that has printed the text, or null for that of the event. */
 	readonly command: string | null;
+	/** The text is that of a critical event, whose command must work as it is printed. */
+	readonly isPage: boolean;
 	/** Returns the hosts of the event about which no later mail has come. */
 	hostsWithoutNews(): string[];
 	/** Ends those of these faults that can be repaired, and returns whether there were any. */
@@ -145,19 +147,19 @@ export async function disableUntilRepaired({ world, text, command, run }: Task, 
 	if (command && text.includes('Nothing was changed')) await run(command);
 }
 
-/** Drains a host whose link the operator could not repair, and returns it to service once that link is back. */
-export async function drainUntilRepaired({ world }: Task, host = '') {
-	const isCutOff = () => !world.cloud.networks.on('tenant').isOnline(host);
-	if (!isCutOff()) return;
-	await world.commandWithOutput(['drain', host, '--reason', 'paged']);
-	const isDrained = () => world.nova.serviceOf(host).flags.disabledReason?.includes('drain');
-	const returnLater = () =>
+/** Drains hosts whose links the operator could not repair, and returns each to service once its link is back. */
+export async function drainUntilRepaired({ world, run }: Task, line = '') {
+	const hosts: string[] = line.match(/n\d\d/g) ?? [];
+	const isCutOff = (host: string) => !world.cloud.networks.on('tenant').isOnline(host);
+	if (!hosts.some(isCutOff)) return;
+	await run(line);
+	const returnLater = (host: string) =>
 		world.cloud.time.after(120, async () => {
-			if (!isDrained()) return;
-			if (!isCutOff()) await world.commandWithOutput(['maintenance', '--clear', host]);
-			returnLater();
+			if (!world.nova.serviceOf(host).flags.disabledReason?.includes('drain')) return;
+			if (!isCutOff(host)) await world.commandWithOutput(['maintenance', '--clear', host]);
+			returnLater(host);
 		});
-	returnLater();
+	for (const host of hosts) returnLater(host);
 }
 
 export function destroyStrayGuests({ world }: Task, names = '') {

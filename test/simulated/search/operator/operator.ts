@@ -5,6 +5,7 @@
  */
 
 import { CommandCount } from '../oracles/one-command.ts';
+import { hasJustChanged } from '../oracles/printed-commands.ts';
 import type { Verdicts } from '../oracles/verdicts.ts';
 import type { Script } from '../script.ts';
 import type { Step, Story } from '../story.ts';
@@ -56,12 +57,7 @@ export class Operator {
 		this.#openTasks++;
 		await world.sleep(reactionSeconds[level] ?? 0);
 		const hosts = this.#withoutNews(event).filter((host) => mail.includes(host));
-		const example = /Treat each like this one: .*?\b(n\d\d)\b/.exec(mail)?.[1];
-		if (example && advice.includes(example))
-			await Promise.all(
-				hosts.map((host) => this.#begin(advice.replaceAll(example, host), event, [host])),
-			);
-		else if (hosts.length > 0 || world.isStanding(event)) await this.#begin(advice, event, hosts);
+		if (hosts.length > 0 || world.isStanding(event)) await this.#begin(advice, event, hosts);
 		this.#openTasks--;
 	}
 
@@ -97,6 +93,7 @@ export class Operator {
 			hosts,
 			text: event.mail,
 			command: null,
+			isPage: event.level === 'critical',
 			hostsWithoutNews: () => this.#withoutNews(event).filter((host) => hosts.includes(host)),
 			repair: (isNamed) => script.repair((fault) => isNamed(fault) && !staysDead(fault)),
 			faultsOf: (host) => script.openFaultsOf(host),
@@ -130,6 +127,7 @@ export class Operator {
 		);
 		this.#runningCommands.delete(line);
 		if (wasKilled) return world.sleep(60).then(() => task.run(line));
+		if (!ok && task.isPage) this.#judgeRefusal(line, named, text);
 		if (ok && words[0] === 'acknowledge')
 			for (const host of named) {
 				world.history('acknowledged', host).mark();
@@ -144,6 +142,18 @@ export class Operator {
 		if (!isComplete && advice.length === 0)
 			this.#verdicts.judge('bad-advice/dead-end', `${line}: ${text.replaceAll('\n', ' ')}`);
 		const hosts = named.length > 0 ? named : task.hosts;
-		for (const one of advice) await this.#follow(one, { ...task, text, hosts, command: line });
+		for (const one of advice)
+			await this.#follow(one, { ...task, text, hosts, command: line, isPage: false });
+	}
+
+	/** The world may have changed since the page. It has not, if the findings still advise that command. */
+	#judgeRefusal(line: string, hosts: readonly string[], text: string): void {
+		const [world, [name]] = [this.#world, line.split(' ')];
+		const isAdvised = (host: string) =>
+			world.lastFindings.some(({ next }) => next.includes(`run: hostmonitor ${name} ${host}`));
+		const isUnchanged =
+			!hasJustChanged(world, world.hosts, 90) && world.now - this.#script.lastStepAt > 90;
+		if (hosts.length > 0 && hosts.every(isAdvised) && isUnchanged && !world.nova.isAway)
+			this.#verdicts.judge('bad-advice/refused', `${line} GOT: ${text.replaceAll('\n', ' ')}`);
 	}
 }
