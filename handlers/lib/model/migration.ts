@@ -122,3 +122,20 @@ export type MigratingVm = Pick<
 	MarkedVm,
 	'id' | 'name' | 'step' | 'other' | 'record' | 'on' | 'has_own_disk' | 'needs_operator'
 >;
+
+// What the status of a record in Nova says.
+
+/** The source has removed the guest from the destination. */
+export const isRolledBack = ({ status }: Migration): boolean =>
+	['failed', 'cancelled'].includes(status);
+
+export const hasMoveFailed = (record: Migration): boolean =>
+	record.status === 'error' || isRolledBack(record);
+
+/** The VM is on its destination. A resize may still be reverted. */
+export const hasArrived = ({ status }: Migration): boolean =>
+	['completed', 'done', 'finished', 'confirmed'].includes(status);
+
+/** A failure of its host can have interrupted it only if it has just ended. */
+export const hasMoveEnded = (record: Migration): boolean =>
+	['completed', 'reverted'].includes(record.status) || hasMoveFailed(record);

@@ -5,6 +5,7 @@
 
 import type { EpochMs } from '#core/base/time.ts';
 import type { Plan } from '#core/decide/plan.ts';
+import { hasArrived } from '#core/model/migration.ts';
 import { isManagementName } from '#core/model/names.ts';
 import type { Migration, Vm } from '#core/model/openstack.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
@@ -94,10 +95,7 @@ export function withListing(
 	const lastMoveOf = (id: string, end: 'from' | 'to') =>
 		moves.find(
 			(one) =>
-				one.vm === id &&
-				one[end] === host &&
-				['completed', 'done', 'finished', 'confirmed'].includes(one.status) &&
-				(one.updatedAt ?? 0) >= record.at,
+				one.vm === id && one[end] === host && hasArrived(one) && (one.updatedAt ?? 0) >= record.at,
 		);
 	const onHost = new Map(vms.map((vm) => [vm.id, vm]));
 	const endOf = (id: string): DowntimeEnd | undefined => {

@@ -37,9 +37,7 @@ interface Span {
 
 /** Returns for each span the record of the same outage, if there is one, and the records of other outages. */
 export function matchDowntime(spans: readonly Span[], downtime: readonly DowntimeRecord[]) {
-	const byHost = new Map<string, DowntimeRecord[]>();
-	for (const record of downtime)
-		byHost.set(record.host, [...(byHost.get(record.host) ?? []), record]);
+	const byHost = Map.groupBy(downtime, ({ host }) => host);
 	const matched = spans.map(({ host, start, end }) => {
 		const overlapping = (byHost.get(host) ?? []).filter(
 			({ at, back_at, closed_at }) => at <= end && (back_at ?? closed_at ?? Infinity) >= start,

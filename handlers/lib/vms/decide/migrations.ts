@@ -3,9 +3,11 @@
 import type { EpochMs } from '../../base/time.ts';
 import {
 	harmfulStepOf,
+	hasMoveEnded,
 	isHarmful,
 	isMarkOf,
 	isOpenMark,
+	isRolledBack,
 	type MarkedVm,
 	type MigrationStep,
 	markFactsOf,
@@ -35,9 +37,6 @@ const stuckAfterMs = 180_000;
 /** A record without a type may be one, so only a VM's task then marks it. */
 const isEvacuation = ({ type }: Migration): boolean => type === 'evacuation' || type === null;
 
-/** The statuses that a source stores once it has removed the guest from the destination. */
-const isRolledBack = ({ status }: Migration): boolean => ['failed', 'cancelled'].includes(status);
-
 /** Whether a record may have changed in this outage. A host that has booted unseen has done so before its VMs were stopped. */
 const isRecent = ({ createdAt = Infinity, updatedAt = createdAt }: Migration, list: VmList) =>
 	updatedAt >= earliestNovaDateMs(list) - Math.max(0, list.at - (list.stopped_after ?? list.at));
@@ -45,8 +44,6 @@ const isRecent = ({ createdAt = Infinity, updatedAt = createdAt }: Migration, li
 /** A host may be back before any reading has seen its migrations. Those that begin later are not of its outage. */
 const isOfOutage = (record: Migration | undefined, { back_at }: VmList): boolean =>
 	back_at === undefined || (record?.createdAt ?? Infinity) <= back_at;
-
-const endedStatuses = ['completed', 'reverted', 'error', 'failed', 'cancelled'];
 
 /** Returns the ids of the VMs that the failure of the list's host may have interrupted, by that host's records. */
 export function vmsThatMayMove(
@@ -59,7 +56,7 @@ export function vmsThatMayMove(
 	const mayMatter = (record: Migration) => {
 		const { status, from } = record;
 		if (status === 'confirmed' || (status === 'completed' && from === list.name)) return false;
-		return !endedStatuses.includes(status) || isRecent(record, list);
+		return !hasMoveEnded(record) || isRecent(record, list);
 	};
 	return new Set([
 		...(list.migrations ?? []).flatMap(({ id, ended_as }) => (ended_as ? [] : id)),

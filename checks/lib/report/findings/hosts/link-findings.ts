@@ -111,10 +111,10 @@ export function linkGroupFinding(members: readonly [LinkFinding, ...LinkFinding[
 
 /** Returns the findings as alerts have them: the hosts of one network share one. */
 export function groupedLinkFindings(findings: readonly LinkFinding[]): LinkFinding[] {
-	const groups = new Map<string | LinkFinding, [LinkFinding, ...LinkFinding[]]>();
-	for (const found of findings) {
-		const key = found.host === null ? found : found.why.network;
-		groups.set(key, [...(groups.get(key) ?? []), found] as [LinkFinding, ...LinkFinding[]]);
-	}
-	return [...groups.values()].map(linkGroupFinding);
+	const groups = Map.groupBy(findings, (found) =>
+		found.host === null ? found : found.why.network,
+	);
+	return [...groups.values()].flatMap(([first, ...others]) =>
+		first ? linkGroupFinding([first, ...others]) : [],
+	);
 }

@@ -1,5 +1,6 @@
 /** Decides by Nova's VMs and records which VMs are migrated, and what has become of a migration. */
 
+import { hasArrived, hasMoveFailed } from '#core/model/migration.ts';
 import type { Migration, Vm } from '#core/model/openstack.ts';
 
 /** Nova migrates only these live. */
@@ -17,13 +18,11 @@ export const isStopped = ({ status, task }: Vm): boolean => status === 'SHUTOFF'
 export const smallestFirst = (vms: readonly Vm[]): Vm[] =>
 	vms.toSorted((a, b) => (a.memoryMb ?? 0) - (b.memoryMb ?? 0));
 
-const hasFailed = ({ status }: Migration) => ['error', 'failed', 'cancelled'].includes(status);
-const hasSucceeded = ({ status }: Migration) =>
-	['completed', 'done', 'finished', 'confirmed', 'reverted'].includes(status);
+const hasSucceeded = (record: Migration) => hasArrived(record) || record.status === 'reverted';
 
 /** A record whose host has died stays open for ever, so it counts only while its VM has a task. */
 export const isOpenRecord = (record: Migration): boolean =>
-	!hasFailed(record) && !hasSucceeded(record);
+	!hasMoveFailed(record) && !hasSucceeded(record);
 
 /** Until its owner confirms a resize or a cold migration, the source keeps the VM's files for a revert. */
 export const isUnconfirmedResize = (record: Migration): boolean =>
@@ -47,7 +46,7 @@ export function migrationStateOf(
 	if (isMigratingLive(vm)) return record && isOpenRecord(record) ? 'under-way' : 'contradictory';
 	if (vm.host !== source) return vm.task ? 'under-way' : 'moved';
 	if (vm.power === 'no-guest') return 'unsafe';
-	return !record || hasFailed(record) ? 'failed' : 'contradictory';
+	return !record || hasMoveFailed(record) ? 'failed' : 'contradictory';
 }
 
 /** A drain may be repeated on the next day, and a VM that Masakari has left may be evacuated as late. */
