@@ -20,12 +20,12 @@ function runningAgainParts(name: string, returned?: EarlyReturnFacts): [string, 
 	if (state === 'left-on' && returned.forced_up)
 		return [
 			'hostmonitor has cleared its forced_down, so Nova stops the evacuation once nova-compute is back.',
-			`if virsh lists a VM on ${name} that Nova has elsewhere, cut its power now. Otherwise${ended ? '' : ' wait until Masakari has given up, and'} run: ${fixes.return({ name })}`,
+			`if virsh lists a VM on ${name} that Nova has elsewhere, cut its power now. Otherwise${ended ? ', once it is back on all networks,' : ' wait until Masakari has given up, and'} run: ${fixes.return({ name })}`,
 		];
 	if (state === 'left-on')
 		return [
 			`hostmonitor does not power it off${offs > 0 ? ' again' : ''}.`,
-			`if virsh lists a VM on ${name}, ${cut} Otherwise${ended ? '' : ' wait until its evacuation has ended, and'} run: ${fixes.return({ name })}`,
+			`if virsh lists a VM on ${name}, ${cut} Otherwise${ended ? ', once it is back on all networks,' : ' wait until its evacuation has ended, and'} run: ${fixes.return({ name })}`,
 		];
 	if (state === 'blocked')
 		return ['hostmonitor has blocked it in Ceph.', `if virsh lists a VM on ${name}, reboot it.`];

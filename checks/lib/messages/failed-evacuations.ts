@@ -12,151 +12,110 @@ import type { Situation } from '../model/finding.ts';
 import type { HostFindingFacts, NotifiedHostFacts } from '../model/finding-facts.ts';
 import type { Step } from '../model/step.ts';
 import { ifOffText, notificationText, powerStep, remainingVmsText } from './evacuations.ts';
-import {
-	lacksProof,
-	onlyIf,
-	restartIfDownText,
-	restartIfOffFix,
-	run,
-	seenOffText,
-	sentences,
-	type Templates,
-	thenRestartText,
-	type Wording,
-} from './parts.ts';
+import { ensureOffStep, onlyIf, sentences, type Templates, type Wording } from './parts.ts';
 import { evacuateCommand, hangingRebuildTexts } from './rebuilds.ts';
-import { returnAndRestartStep } from './vms.ts';
+import { thenStep } from './step.ts';
 
-/** Whether `restart-vms` would refuse without `--is-off`. */
-const needsOperatorsProof = ({ back, proof }: NotifiedHostFacts, situation: Situation): boolean =>
-	!back && !proof && lacksProof(situation);
-
-function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): Wording {
-	const { name, vms, back, proof } = facts;
-	const { disabledHosts, isPartlyReachable, hasSharedDisks } = situation;
-	const needsIsOff = needsOperatorsProof(facts, situation);
-	const restart = needsIsOff ? restartIfOffFix(name) : fixes.restartVms(facts);
-	/** Says when to run that command. */
-	const then = needsIsOff ? seenOffText('it') : 'Then';
-	const wording = (next: string, repair: string, outlook = 'Nothing will retry it.'): Wording => ({
-		step: needsIsOff ? 'restart-vms-if-seen-off' : 'restart-vms',
-		summary: `The evacuation of ${name} failed: ${remainingVmsText(facts, situation)}`,
-		evidence: vms?.why.length
-			? `Failed VMs: ${failedVmsText(vms.why)}`
-			: notificationText(facts, situation),
-		outlook,
-		next,
-		...onlyIf(`${repair} If the alert stays when all VMs work`.trim(), fixes.acknowledge(facts)),
-	});
-	/** That command has its own safeguards, and prints any further step. */
-	const withRestart = (lead: string, repair: string, outlook?: string) => ({
-		...wording('', repair, outlook),
-		...run(lead, restart),
-	});
+/** Returns the repair, and the outlook and the summary if they are not the usual ones. */
+function failureParts(facts: NotifiedHostFacts, situation: Situation): Partial<Wording> {
+	const { name, vms, back, proof, status } = facts;
+	const { disabledHosts, isPartlyReachable } = situation;
 	if (back)
 		return {
-			...withRestart(
-				'to start the VMs that are still on it',
-				'Do not evacuate them. If Nova has the host forced down, use hostmonitor return first.',
-				`${name} is up again, and nothing will retry the evacuation.`,
-			),
-			step: 'start-vms',
-			...(facts.forced_down && returnAndRestartStep(name, 'start its VMs')),
+			outlook: `${name} is up again, and nothing will retry the evacuation.`,
+			details: 'Do not evacuate the VMs that are still on it.',
+			step: facts.forced_down ? 'return-and-start-vms' : 'start-vms',
 		};
-	const condition = ifOffText(name, situation);
-	const repair = `${condition}, move its VMs: ${proof ? restart : restartIfOffFix(name)}. That ends the alert.`;
-	if (facts.status === 'finished' && vms?.failed === 0 && vms.why.length > 0)
-		return withRestart(
-			proof
-				? 'if their owners want them moved'
-				: `before any repair, make sure that it is off. ${then}`,
-			`Masakari skips them if evacuate_all_instances is false. ${condition}, move each VM: ${evacuateCommand('ID')}.`,
-			'Masakari left VMs on it, probably for lack of HA_Enabled.',
-		);
-	// Masakari stops a VM after its move unless that was active.
-	if (facts.only_stopped || (facts.status === 'finished' && vms?.failed === 0))
+	const hasNoFailure = status === 'finished' && vms?.failed === 0;
+	if (hasNoFailure && vms.why.length > 0)
 		return {
-			...withRestart(
-				proof
-					? 'to start the VMs that have moved and are stopped'
-					: `make sure that ${name} is off. ${then}, to start the VMs that have moved`,
-				`${condition}, start them: ${proof ? restart : restartIfOffFix(name)}.`,
-			),
-			step: 'start-moved-vms',
+			outlook: 'Masakari left VMs on it, probably for lack of HA_Enabled.',
+			next: proof ? 'ask their owners whether they are to move.' : ensureOffStep(name),
+			details: `Masakari skips them if evacuate_all_instances is false. ${ifOffText(name, situation)}, move each VM: ${evacuateCommand('ID')}.`,
+		};
+	// Masakari stops a VM after its move unless that was active.
+	if (facts.only_stopped || hasNoFailure)
+		return {
 			summary: `${name} has failed, and VMs have moved but are stopped: ${remainingVmsText(facts, situation)}`,
+			outlook: 'Nothing will start them.',
+			next: proof ? '' : ensureOffStep(name),
+			step: 'start-moved-vms',
 		};
 	if (disabledHosts && (proof || !isPartlyReachable)) {
 		const [host] = disabledHosts.returnable;
-		const ifOff = needsIsOff ? `, and only once you have seen that ${name} has no power` : '';
-		const next = host
-			? `if ${host} is fit to run VMs${ifOff}, run: ${fixes.return({ name: host })} && ${restart}`
-			: `ask who disabled ${nameListText(disabledHosts.names)}. Once a host is enabled${ifOff}, run: ${restart}`;
-		const parts = wording(
-			proof ? next : `make sure that ${name} is off. ${capitalize(next)}`,
-			repair,
-			'Nova has no enabled host to move them to. Nothing will retry.',
-		);
-		const leftOver = host && `${host} is up, but Masakari has left it disabled in Nova`;
-		const evidence = sentences(parts.evidence, leftOver);
-		const returnFirst = host && { fix: fixes.return({ name: host }) };
-		return { ...parts, ...returnFirst, evidence, step: 'enable-destination' };
+		const enable = host
+			? `if ${host} is fit to run VMs, run \`${fixes.return({ name: host })}\`.`
+			: `ask who disabled ${nameListText(disabledHosts.names)}, and enable one.`;
+		return {
+			outlook: 'Nova has no enabled host to move them to, and nothing will retry.',
+			evidence: host ? `${host} is up, but Masakari has left it disabled in Nova` : '',
+			next: proof ? enable : `make sure that ${name} is off. ${capitalize(enable)}`,
+			step: 'enable-destination',
+			...(host && { fix: fixes.return({ name: host }) }),
+		};
 	}
-	const ifNoDisks = needsIsOff
-		? `Only if its VMs have no local disks, and you have seen that ${name} has no power`
-		: 'Then, unless its VMs have local disks';
-	const ifShared = hasSharedDisks ? then : ifNoDisks;
-	if (proof) return withRestart(`fix that cause. ${ifShared}`, repair);
+	if (proof) return { next: 'fix that cause.' };
 	// The VMs of a host that still runs work again with its link, as long as none has been touched.
 	const isUntouched = isPartlyReachable && vms?.running === 0 && vms.failed === 0;
-	const lead = isUntouched
-		? 'repair its link. Or power it off'
-		: 'before any repair, make sure that it is off';
-	return withRestart(`${lead}. ${ifShared}`, repair);
+	return {
+		next: isUntouched
+			? `repair the link of ${name}. If that fails, power it off.`
+			: ensureOffStep(name),
+	};
 }
 
-/** Returns the step, why a recovery makes no progress, and what to do. The engine takes up only `new` and `error` again. */
-function stallParts(facts: NotifiedHostFacts, situation: Situation): [Step, string, string] {
-	const restart = fixes.restartVms(facts);
-	const needsIsOff = needsOperatorsProof(facts, situation);
-	if (facts.ended_as)
-		return [
-			'end-rebuild',
-			'Masakari has ended it, but a rebuild hangs in Nova.',
-			`to see how to end that, run: ${restart}`,
-		];
-	if (facts.queued)
+function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): Wording {
+	const { name, vms } = facts;
+	const { next: repair = '', evidence, details, ...parts } = failureParts(facts, situation);
+	const cause = vms?.why.length
+		? `Failed VMs: ${failedVmsText(vms.why)}`
+		: notificationText(facts, situation);
+	const ifWell = `If the alert stays when all VMs work, run: ${fixes.acknowledge(facts)}`;
+	return {
+		summary: `The evacuation of ${name} failed: ${remainingVmsText(facts, situation)}`,
+		evidence: sentences(cause, evidence),
+		outlook: 'Nothing will retry it.',
+		...thenStep(repair, situation, sentences(details, ifWell)),
+		...parts,
+	};
+}
+
+/** Returns the step, why a recovery makes no progress, and the repair. The engine takes up only `new` and `error` again. */
+function stallParts({ ended_as, queued, status }: NotifiedHostFacts): [Step, string, string] {
+	if (ended_as) return ['end-rebuild', 'Masakari has ended it, but a rebuild hangs in Nova.', ''];
+	if (queued)
 		return [
 			'remove-cause-before-retry',
-			`Masakari retries one host at a time, and is working on ${facts.queued.behind}. This host's turn can take ${facts.queued.minutes} min.`,
-			`remove the cause before that retry, and move no VM by hand. hostmonitor vms ${shellQuote(facts.name)} shows it. ${restartIfDownText(facts.name, { needsIsOff })}`,
+			`Masakari retries one host at a time, and is working on ${queued.behind}. The wait can take ${queued.minutes} min, so move no VM by hand.`,
+			'before that retry, remove the cause that hostmonitor vms shows.',
 		];
-	if (facts.status === 'running')
+	if (status === 'running')
 		return [
 			'check-engine',
 			'A restarted masakari-engine never resumes it.',
-			`check masakari-engine. ${thenRestartText('Then', facts.name, { needsIsOff })}`,
+			'check masakari-engine.',
 		];
-	if (facts.status === 'error')
+	if (status === 'error')
 		return [
 			'check-engine',
-			"Masakari's retry is overdue, so the engine that retries is probably down. Move no VM by hand.",
-			'check masakari-engine and its message broker on the controller whose process_unfinished_notifications_interval is not -1. That engine then retries.',
+			"Masakari's retry is overdue. Move no VM by hand.",
+			'check masakari-engine and its message broker where process_unfinished_notifications_interval is not -1.',
 		];
 	return [
 		'check-engine',
 		'Masakari may still continue, so move no VM by hand.',
-		`check masakari-engine and its message broker. ${restartIfDownText(facts.name, { needsIsOff })}`,
+		'check masakari-engine and its message broker.',
 	];
 }
 
 function stalledRecoveryWording(facts: NotifiedHostFacts, situation: Situation): Wording {
-	const [step, outlook, next] = stallParts(facts, situation);
+	const [step, outlook, repair] = stallParts(facts);
 	const first = situation.isPartlyReachable && powerStep(facts);
 	return {
 		summary: `The evacuation of ${facts.name} is stuck: ${remainingVmsText(facts, situation)}`,
 		evidence: notificationText(facts, situation),
 		outlook,
-		next: first ? `${first} ${capitalize(next)}` : next,
+		next: thenStep(first ? sentences(first, capitalize(repair)) : repair, situation).next,
 		...onlyIf(
 			`${capitalize(powerStep(facts) ?? '')} For Masakari's progress`.trim(),
 			`openstack notification show ${shellQuote(facts.uuid ?? 'UUID')}`,
@@ -180,10 +139,12 @@ const withAutoEvacuation =
 				? 'evacuate_vms cannot bring all its VMs back without you.'
 				: wording.outlook;
 		if (hanging && (status !== 'running' || ended_as)) {
-			const needsIsOff = needsOperatorsProof(facts, situation);
-			const fix = needsIsOff ? restartIfOffFix(name) : fixes.restartVms(facts);
+			const { fix } = thenStep('', situation);
+			const ifSeen = fix?.includes('--is-off')
+				? `only once you have seen ${name} without power, `
+				: '';
 			// Once the VM is reset, `evacuate_vms` takes over, and the command would only find it at work.
-			const again = `${state ? 'leave it to evacuate_vms. If it is still down after 5 min, ' : ''}${needsIsOff ? `only once you have seen that ${name} has no power, ` : ''}run \`${fix}\``;
+			const again = `${state ? 'leave it to evacuate_vms. If it is still down after 5 min, ' : ''}${ifSeen}run \`${fix ?? fixes.explain(facts)}\``;
 			const [why, next] = hangingRebuildTexts(hanging, name, again);
 			const summary = `A rebuild hangs after the failure of ${name}: ${remainingVmsText(facts, situation)}`;
 			const evidence = `VM ${vmNameText(hanging.name)}: ${why}`;
@@ -191,12 +152,11 @@ const withAutoEvacuation =
 		}
 		if (state === undefined || ended_as) return wording;
 		if (state === 'stopped') return { ...wording, outlook };
-		const lead = `if Nova lacks capacity, free some. Leave ${name} as it is. To try again at once`;
 		return {
 			...wording,
 			outlook:
 				'hostmonitor is trying to evacuate them itself, and alerts you again if it has to stop.',
-			...run(lead, fixes.restartVms(facts)),
+			...thenStep('if Nova lacks capacity, free some.', situation, wording.details),
 			step: 'await-evacuate-vms',
 		};
 	};

@@ -4,17 +4,10 @@ import { capitalize, fixes, nameListText, shellQuote, vmNameText } from '#core/m
 import { isHarmful, type MigratingVm, type MigrationStep } from '#core/model/migration.ts';
 import type { Situation } from '../model/finding.ts';
 import type { HostFindingFacts } from '../model/finding-facts.ts';
-import type { HeldHost } from './hold-remedies.ts';
-import {
-	diskLossNote,
-	recoverFix,
-	run,
-	sentences,
-	type Templates,
-	vmsText,
-	type Wording,
-} from './parts.ts';
+import type { HeldHost } from './parts.ts';
+import { run, sentences, type Templates, vmsText, type Wording } from './parts.ts';
 import { answerYes, evacuateCommand, resetCommand } from './rebuilds.ts';
+import { leadStepOf, thenRecoverIf } from './step.ts';
 
 /** The words that the texts of one step are made of. `id` is `ID` if several VMs are in that step. */
 interface Names {
@@ -176,13 +169,17 @@ export function migrationRemedy(vms: readonly MigratingVm[], host: HeldHost) {
 		host.only || host.sendsHeartbeats || vms.some(({ step }) => step === 'revert-from');
 	const isRestoredByBoot = vms.every((vm) => vm.step === 'copy-from' && !vm.needs_operator);
 	const boot = isRestoredByBoot ? `start ${name}, which restores the disk. Otherwise ` : '';
-	const repair = markedVmsRepair(vms, name).replace(/^Power/, 'power');
-	const ifOff = host.needsIsOff ? `you have seen that ${name} has no power` : `${name} is off`;
-	const step = `${mayEnd ? 'wait while Nova goes on. Otherwise ' : boot}${repair} Only once ${ifOff}`;
+	const step = leadStepOf(host);
+	const repair = joined(repairsOf(vms, name, { isHeld: true }));
+	const cutPower = host.isOff ? `make sure that ${name} stays off.` : `power ${name} off.`;
+	const isSeen = step.kind === 'recover' && step.proof === 'seen';
+	const ifOff = isSeen ? `you have seen ${name} without power` : `${name} is off`;
+	const lead = `${mayEnd ? 'wait while Nova goes on. Otherwise ' : boot}${cutPower} ${capitalize(repair)} Only once ${ifOff}`;
 	return {
 		cause: 'Nova was migrating a VM',
 		evidence: migratingVmsText(vms, name),
-		...run(`${step}${diskLossNote(host)}`, recoverFix({ ...host, needsYes: true })),
+		...thenRecoverIf(lead, host, { needsYes: true }),
+		step: 'moves-vms' as const,
 	};
 }
 

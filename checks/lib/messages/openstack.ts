@@ -163,18 +163,17 @@ export const openStackMessages: Templates<OpenStackFindingFacts> = {
 				'After Masakari has given up, evacuate_vms: auto or hostmonitor restart-vms can move the VMs to any host that has capacity.',
 		};
 	},
-	'no-segment': ({ name }, { isPartlyReachable }) => ({
+	'no-segment': ({ name }, { isPartlyReachable, segments }) => ({
 		summary: `${name} is in no failover segment of Masakari`,
 		outlook: unprotected,
 		...(isPartlyReachable === false
 			? {
 					outlook: 'Consul has it up on no network, and Masakari cannot evacuate it.',
 					...run('only if it was retired', fixes.forget({ name })),
-					details: `If Masakari should evacuate it instead, run: ${fixes.addToSegment({ name })}`,
+					details: `If Masakari should evacuate it instead, run: ${fixes.addToSegment({ name }, segments)}`,
 				}
 			: {
-					...run('unless it belongs in hosts.exclude', fixes.addToSegment({ name })),
-					details: 'To choose its failover segment, add --segment NAME.',
+					...run('unless it belongs in hosts.exclude', fixes.addToSegment({ name }, segments)),
 				}),
 	}),
 	'segment-host-server': ({ name, segment }) => ({

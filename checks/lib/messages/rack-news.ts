@@ -3,9 +3,8 @@
 import { capitalize, countText, type Message, shellQuote } from '#core/messages/text.ts';
 import { timers } from '#core/model/timers.ts';
 import { movedVmsOf, type VmList } from '#core/model/vm-list.ts';
-import { groupNamesText } from './groups.ts';
 import { erasedDisksText } from './old-disks.ts';
-import { ensureOffStep, sentences } from './parts.ts';
+import { ensureOffStep, groupNamesText, sentences } from './parts.ts';
 import { keptQueueStep } from './queues.ts';
 import { elapsedText } from './recovery-summary.ts';
 import { vmOutcomeText, vmsRunText } from './vms.ts';

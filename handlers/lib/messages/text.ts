@@ -1,6 +1,7 @@
 /** Building blocks for messages: truncation, shell quoting and commonly suggested commands. */
 
 import type { EpochMs, Seconds } from '../base/time.ts';
+import { drainReasonOf } from '../model/drain.ts';
 import type { Vector } from '../model/health.ts';
 import type { VmCount } from '../model/incident.ts';
 import type { Override } from '../model/kv.ts';
@@ -164,8 +165,6 @@ const blocklistEntry = (address: string): string =>
  */
 export const fixes = {
 	recover: ({ name }: Named) => `hostmonitor recover ${shellQuote(name)} --reason "TEXT"`,
-	recoverWithPowerOff: ({ name }: Named) =>
-		`hostmonitor recover ${shellQuote(name)} --power-off --reason "TEXT"`,
 	recoverConfirmedOff: ({ name }: Named) =>
 		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,
 	setMaintenance: ({ name }: Named) =>
@@ -186,11 +185,14 @@ export const fixes = {
 	blockAgain: ({ address }: { readonly address: string }) =>
 		`ceph osd blocklist rm ${blocklistEntry(address)} && ceph osd blocklist add ${blocklistEntry(address)} 315360000`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellQuotePath(key)}`,
-	addToSegment: ({ name }: Named) => `hostmonitor protect ${shellQuote(name)}`,
+	// Without `--segment`, the command would create a further segment.
+	addToSegment: ({ name }: Named, [segment, other]: readonly string[] = []) =>
+		`hostmonitor protect ${shellQuote(name)}${segment ? ` --segment ${other ? 'NAME' : shellQuote(segment)}` : ''}`,
+	// `return` enables a host that has the reason of a drain.
 	disableInNova: ({ names }: { readonly names: readonly string[] }) => {
 		const hosts = names.map(shellQuote).join(' ');
 		const disable = (host: string) =>
-			`openstack compute service set --disable ${host} nova-compute`;
+			`openstack compute service set --disable ${host} nova-compute --disable-reason ${shellQuote(drainReasonOf('operator', 'repair'))}`;
 		return names.length > 1 ? `for h in ${hosts}; do ${disable('"$h"')}; done` : disable(hosts);
 	},
 	enableInNova: ({ name }: Named) =>

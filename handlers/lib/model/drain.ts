@@ -1,7 +1,6 @@
 /** What the alerts and the commands share about `hostmonitor drain`. Nothing here migrates a VM. */
 
-import { isManagementName } from './names.ts';
-import { losesDisks, singleStoragePath } from './storage-paths.ts';
+import { losesDisks, type StoragePaths, singleStoragePath } from './storage-paths.ts';
 
 const reasonPrefix = 'hostmonitor drain: ';
 /** Nova refuses a longer `disabled_reason`. */
@@ -14,15 +13,20 @@ export const drainReasonOf = (user: string, why: string): string =>
 export const isDrainReason = (reason: string | null): boolean =>
 	reason?.startsWith(reasonPrefix) === true;
 
+interface NetworkRoles {
+	readonly heartbeatNetwork?: string | undefined;
+	readonly storagePaths?: StoragePaths | undefined;
+}
+
 /**
  * Returns those of a host's lost networks without which a live migration from it could hang. Nova copies the
  * memory over the management network by default, and the guest must flush its disks before it switches.
  */
 export const networksThatStopMigration = (
 	lost: readonly string[],
-	paths = singleStoragePath,
+	{ heartbeatNetwork, storagePaths: paths = singleStoragePath }: NetworkRoles,
 ): string[] =>
 	lost.filter(
 		(network) =>
-			isManagementName(network) || (paths.all.includes(network) && losesDisks(lost, paths)),
+			network === heartbeatNetwork || (paths.all.includes(network) && losesDisks(lost, paths)),
 	);

@@ -5,8 +5,8 @@
 
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { type Finding, levels } from '#checks/model/finding.ts';
+import { stepOf } from '#checks/report/answers/step.ts';
 import { gates } from '#core/decide/gates/gates.ts';
-import { fixes } from '#core/messages/text.ts';
 import type { Hold } from '#core/model/hold.ts';
 import { timers } from '#core/model/timers.ts';
 import { planAfter } from '../simulator/idle-cycles.ts';
@@ -45,8 +45,7 @@ export interface OperatorAction {
 	readonly at: number;
 	/** The findings of the check just before the action. */
 	readonly findings: readonly Finding[];
-	/** `recoverOff` is `hostmonitor recover --is-off`. */
-	readonly kind: 'repair' | 'recover' | 'recoverOff' | 'switchOff';
+	readonly kind: 'repair' | RecoverKind | 'switchOff';
 	readonly hosts: readonly string[];
 	/** Other hosts that the operator has first disabled in Nova. */
 	readonly disabled: readonly string[];
@@ -56,8 +55,15 @@ export interface OperatorAction {
 	readonly alarmEndsAfter: number | null;
 }
 
-/** The command that the operator types, by the `kind` of the action. */
-export const commandTexts = { recover: fixes.recover, recoverOff: fixes.recoverConfirmedOff };
+/** The option of `hostmonitor recover` that the operator types, by the `kind` of the action. */
+export const recoverOptions = {
+	recoverOff: ['--is-off'],
+	recoverPowerOff: ['--power-off'],
+	recover: [],
+} as const;
+type RecoverKind = keyof typeof recoverOptions;
+
+export const isRecover = (kind: string): kind is RecoverKind => kind in recoverOptions;
 
 export interface FinishedRun {
 	readonly failure: Failure;
@@ -197,16 +203,20 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 	return outcome(waitingKind, lost.some((network) => readErrors[network]) ? 'blind' : null);
 }
 
-const isAdvised = (
-	kind: 'recover' | 'recoverOff',
-	hosts: readonly string[],
-	{ currentFindings }: Recorder,
-) =>
-	hosts.some((name) =>
-		currentFindings.some(
-			({ host, fix }) => host === name && fix?.startsWith(commandTexts[kind]({ name })),
-		),
+/** Returns the action that the alert of one of these hosts advises. `--is-off` comes first, because it suits all. */
+function advisedFor(hosts: readonly string[], { testbed }: ActiveRun) {
+	const plan = testbed.firstWorkingController?.lastPlan;
+	const kinds = hosts.flatMap((host) => {
+		const step = plan && stepOf(host, plan);
+		if (step?.kind !== 'recover') return step?.kind === 'power-off' ? 'switchOff' : [];
+		return { seen: 'recoverOff', order: 'recoverPowerOff', bmc: 'recover', 'by-hand': 'recover' }[
+			step.proof
+		];
+	});
+	return (['recoverOff', 'recoverPowerOff', 'recover', 'switchOff'] as const).find((kind) =>
+		kinds.includes(kind),
 	);
+}
 
 /** `recover --is-off` refuses a host that Consul still has up, so the operator waits for that. */
 async function cutPower(hosts: readonly string[], run: ActiveRun): Promise<void> {
@@ -228,11 +238,12 @@ async function runOperatorAction(
 	const at = testbed.elapsedSeconds + 1;
 	let refusal: string | null = null;
 	await simulateUntil(run, () => testbed.elapsedSeconds >= at);
-	const disabled = kind in commandTexts ? testbed.disableFailedHosts(hosts) : [];
-	if (kind === 'recoverOff') await cutPower(hosts, run);
+	const disabled = isRecover(kind) ? testbed.disableFailedHosts(hosts) : [];
+	const isByHand = kind === 'recover' && testbed.input.settings.fencing.mode === 'none';
+	if (kind === 'recoverOff' || isByHand) await cutPower(hosts, run);
 	if (kind === 'switchOff') testbed.switchOff(hosts);
 	else if (kind !== 'repair') {
-		const options = [...(kind === 'recoverOff' ? ['--is-off'] : []), '--reason', 'a rehearsal'];
+		const options = [...recoverOptions[kind], '--reason', 'a rehearsal'];
 		if (testbed.input.settings.holdsForDisks) options.push('--yes');
 		testbed.startRecoverCommand([...options, '--', ...hosts], (text) => {
 			refusal = text;
@@ -247,8 +258,7 @@ async function runOperatorAction(
 		if (unchangedSeconds < settleSeconds) return false;
 		const unreported = hosts.filter((host) => states.currentOf(host) !== 'reported');
 		const isNextCommandAdvised =
-			(['recover', 'switchOff'].includes(kind) && isAdvised('recoverOff', unreported, recorder)) ||
-			(kind === 'switchOff' && isAdvised('recover', unreported, recorder));
+			kind !== 'repair' && (advisedFor(unreported, run) ?? kind) !== kind;
 		const isResolved =
 			kind === 'repair'
 				? isAlarmOver() && !testbed.cloud.hosts.some(isFailedAndUnreported)
@@ -293,9 +303,7 @@ async function simulateOperator(
 	const operatorActions: OperatorAction[] = [];
 	const runAdvisedCommands = async () => {
 		for (;;) {
-			const kind = (['recoverOff', 'recover'] as const).find((candidate) =>
-				isAdvised(candidate, waitingHosts(), recorder),
-			);
+			const kind = advisedFor(waitingHosts(), run);
 			// A command that has helped is repeated: its override may expire before a whole rack is
 			// reported.
 			const previous = operatorActions.findLast((action) => action.kind === kind);
@@ -311,15 +319,6 @@ async function simulateOperator(
 		);
 		operatorActions.push(await runOperatorAction('repair', waitingHosts(), run));
 	}
-	await runAdvisedCommands();
-	const hostsToSwitchOff = waitingHosts().filter(
-		(host) =>
-			recorder.states.currentOf(host) === 'unproven' ||
-			recorder.lastHolds.get(host)?.gate === 'disks' ||
-			recorder.lastHolds.get(host)?.kind === 'queue-unknown',
-	);
-	if (hostsToSwitchOff.length > 0)
-		operatorActions.push(await runOperatorAction('switchOff', hostsToSwitchOff, run));
 	await runAdvisedCommands();
 	return operatorActions;
 }

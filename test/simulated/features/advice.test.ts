@@ -60,7 +60,7 @@ test('with verify, the page asks for a power-off, which is noticed within 90 s',
 	await wait(900);
 	assert.match(
 		events[0]?.text ?? '',
-		/must then stay off .* run: hostmonitor recover n01 --power-off/,
+		/reports power on.* run: hostmonitor recover n01 --power-off/,
 	);
 	cloud.machine('n01').enter('off');
 	await wait(90);

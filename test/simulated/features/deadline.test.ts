@@ -26,7 +26,7 @@ test('a host that does not come back from a clean shutdown alerts once, within t
 	await wait(20);
 	cloud.machine('n01').shutDown('off');
 	await wait(tenMinutes);
-	assert.match(pages()[0]?.text ?? '', /is to be powered off, run: hostmonitor recover n01/);
+	assert.match(pages()[0]?.text ?? '', /you accept a power-off, run: hostmonitor recover n01/);
 	await wait(1500);
 	assert.equal(pages().length, 1);
 });

@@ -26,7 +26,7 @@ test('without a proof, start_vms leaves the VMs that a retry has moved and stopp
 	await untilStatus(lab, 'error');
 	await lab.setRoom(['s1']);
 	const { text } = await untilPage(lab, 'recovery-failed');
-	assert.match(text, /Masakari has moved it, and then stopped it.* to start the VMs/);
+	assert.match(text, /Masakari has moved it, and then stopped it.* restart-vms n1/);
 	assert.doesNotMatch(text, /No valid host|fix that cause/);
 	assert.deepEqual(await readGuests(lab), []);
 });

@@ -85,7 +85,7 @@ const rows: readonly (readonly [string, readonly Phase[], readonly string[]])[] 
 			[90, rackWithoutStorage],
 			[200, { ...rackWithoutStorage, n1: withoutStorage }],
 		],
-		[page],
+		[page, 'critical host-waits n1'],
 	],
 	[
 		'a host without storage dies',

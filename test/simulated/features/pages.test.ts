@@ -63,7 +63,7 @@ const rows: readonly (readonly [
 		{ fencing: 'none' },
 		{ do: 'link-down', on, networks: ['storage'], until: ['a', 900] },
 		['needs-power-off'],
-		/repair that link, or power it off/,
+		/repair that link at once, power it off/,
 	],
 	[
 		'a Nova that stays away has a warning and an all-clear',

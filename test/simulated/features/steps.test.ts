@@ -28,10 +28,7 @@ test('the alert about a hung host without its BMC goes on to recover --is-off', 
 		{ id: 'a', do: 'bmc-silent', on: ['n01'], at: ['start', 60] },
 		{ id: 'b', do: 'crash', on: ['n01'], at: ['start', 120] },
 	]);
-	assert.match(
-		events,
-		/cut the host's power, and leave it off\. Only once .* run: hostmonitor recover n01 --is-off/,
-	);
+	assert.match(events, /unplug n01\. Only once .* run: hostmonitor recover n01 --is-off/);
 });
 
 test('the alert about the second of two dead hosts names the first, and leads to its own recovery', async () => {

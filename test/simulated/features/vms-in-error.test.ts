@@ -52,10 +52,7 @@ test('the page about such a VM blames no evacuation, and not its old fault', asy
 	const { cloud, until, pages } = await startWithVmInError();
 	cloud.machine('n01').enter('off');
 	await until(() => pages().length > 0);
-	assert.match(
-		pages()[0]?.text ?? '',
-		/VMs have moved but are stopped.* to start the VMs that have moved/,
-	);
+	assert.match(pages()[0]?.text ?? '', /VMs have moved but are stopped.* restart-vms n01/);
 	assert.doesNotMatch(pages()[0]?.text ?? '', /Live migration failed/);
 });
 

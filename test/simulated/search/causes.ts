@@ -63,6 +63,13 @@ const isSingleFault = ({ setup, steps: [step, ...others] }: Story): boolean =>
 	!step.repeats &&
 	!(setup.defaults && step.do === verbOfTwoEvents);
 
+/** A true page that comes twice or early. */
+const spareableHarms: readonly Harm[] = ['needless-page/repeated', 'needless-page/overtaken'];
+
+/** After several faults, such a page is only counted. A rule against each would have no end. */
+export const isOnlyCounted = ({ harm, story }: Case): boolean =>
+	spareableHarms.includes(harm) && !isSingleFault(story);
+
 /**
  * Whether a harm fails the gate, and so cannot be an open fault. One fault must do no harm at all.
  * Several must do no serious harm, and end well if attended.

@@ -33,4 +33,5 @@ export const usage = `Searches for stories in which the product harms somebody, 
       --whole-base                             plays the commit with its own simulator, not today's
 
 It ends with N passed, N failed. A story fails if it shows a harm that has no excuse, and whose
-cause is not in open-faults.ts. Pairs and variants fail only on the harms of isIntolerable.`;
+cause is not in open-faults.ts. After several faults, a true page that comes twice or early is only
+counted. Pairs and variants fail only on the harms of isIntolerable.`;

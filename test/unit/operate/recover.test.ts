@@ -103,7 +103,7 @@ test('recover requires --yes for a host that is still up on a network', async ()
 	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down', n2: 'up/up/down' });
 	await runOneCycle(sandbox);
 	const risk =
-		/^HostmonitorError: n1 is still up on the management and tenant networks.* run twice\. Power it off first\.\nNova may send .* --disable n2 nova-compute\nNothing was changed\./;
+		/^HostmonitorError: n1 is still up on the management and tenant networks.* run twice\. Power it off first\.\nNova may send .* --disable n2 nova-compute --disable-reason 'hostmonitor drain: .*\nNothing was changed\./;
 	await assert.rejects(runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption), risk);
 	assert.deepEqual(Object.keys(storedIn(sandbox).recover), []);
 	assert.match(

@@ -106,9 +106,7 @@ function hostAllClear(
 	const back = allClearOfHost(host, at, code, observed);
 	if (progress === 'removed') return { ...back, ...eventMessages.hostRemoved(host) };
 	if (isAboutArrivals(alarm) && summary.isInMaintenance) return null;
-	// The page about VMs that are cut off ends with their move, because the repair may take days.
-	const isDrained = summary.isEmptyInMaintenance && summary.lacksNetwork && !summary.hasAlarm;
-	if (alarm.step === 'drain-host' && level === 'critical' && isDrained)
+	if (code === 'left-alone' && level === 'critical' && summary.isUp && progress === 'excluded')
 		return { ...back, kind: 'host-recovered', ...eventMessages.hostIsDrained(host) };
 	// No `host-recovered` has followed: it came before the alarm, or the VMs were deleted or migrated. A host
 	// with old copies may only be cut off again.

@@ -29,12 +29,12 @@ import { reworded, sentences } from '../../messages/parts.ts';
 import { recoveredWording, wasPoweredOff } from '../../messages/recovery-summary.ts';
 import { otherDamageText, vmOutcomeText } from '../../messages/vms.ts';
 import { type Finding, levels, type UnservedVm } from '../../model/finding.ts';
-import { withShownDate } from '../../report/answers/outage.ts';
+import { isFailed, withShownDate } from '../../report/answers/outage.ts';
 import { finding } from '../../report/findings/findings.ts';
 import { minLossSeconds } from '../../report/findings/hosts/lost-networks.ts';
 import { hasUnrecoveredVms } from '../../report/findings/vms/unserved-vms.ts';
 import { hostsFailedAt, hostsRecoveredAt } from './failed-together.ts';
-import { isFailed, oldCopiesWaitMs } from './host-summary.ts';
+import { oldCopiesWaitMs } from './host-summary.ts';
 import type { ObservedHosts } from './observation.ts';
 import { type EventTrigger, maxEventAgeMs, triggerOf } from './trigger.ts';
 

@@ -39,8 +39,10 @@ export const hostsToJudge = ({ seen_by }: QueuedEvent, { hosts }: EventObservati
 
 /** Returns how far the trouble of a host is over, for which it has had an alarm with this code. */
 export function progressOf(host: string, code: string | null, hosts: ObservedHosts): HostProgress {
-	const { progress, isUp, lacksNetwork } = hosts.summaryOf(host);
-	if (isUp && code === 'left-alone' && lacksNetwork) return 'failed';
+	const { progress, isUp, lacksNetwork, isEmptyInMaintenance, hasAlarm } = hosts.summaryOf(host);
+	// The page about VMs that are cut off ends with their move, because the repair may take days.
+	if (isUp && code === 'left-alone' && lacksNetwork)
+		return isEmptyInMaintenance && !hasAlarm ? 'excluded' : 'failed';
 	// Consul never had these hosts failed, so their cooldown is that of the network.
 	return isUp && code === 'host-cut-off' && hosts.hasRecentGap ? 'returning' : progress;
 }

@@ -65,9 +65,13 @@ export function severityOf({ level, code }: Pick<QueuedEvent, 'level' | 'code'>)
 	return saysThatVmsRun(code) ? severities.vmsRun : severities.vmsMayBeDown;
 }
 
-/** An alarm about a host that still runs is not as bad as one about a host that is down on all networks. */
+/**
+ * An alarm about a host that still runs is not as bad as one about a host that is down on all networks. But a host
+ * that waits to be proven off is expected to lose those, because its page asks for that.
+ */
 export function isAsBad(told: QueuedEvent, trigger: EventTrigger): boolean {
-	const wasUnreachable = told.unreachable || told.group?.unreachable;
+	const isAwaited = told.code === 'not-reported-yet' && trigger.code === told.code;
+	const wasUnreachable = told.unreachable || told.group?.unreachable || isAwaited;
 	return severityOf(told) >= severityOf(trigger) && (wasUnreachable || !trigger.isUnreachable);
 }
 

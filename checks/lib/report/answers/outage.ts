@@ -1,10 +1,12 @@
 /** When did a host fail, and is it back? */
 
 import { failedAtMs, liveViews, withheldRecoveryOf } from '#core/decide/host/state.ts';
+import type { Plan } from '#core/decide/plan.ts';
+import { isUpNowhere } from '#core/model/health.ts';
 import type { HeldOutage } from '#core/model/history.ts';
 import { failureTimeMs, type Incident } from '#core/model/incident.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
-import type { HostFacts, Stored } from '#core/model/world.ts';
+import type { HostFacts, Stored, World } from '#core/model/world.ts';
 
 /**
  * Returns the outage that KV has for a host, or null. Each controller dates an outage by itself, and an
@@ -43,3 +45,18 @@ export function withShownDate<T extends Incident>(host: string, incident: T, sto
  * later, because they wait until it has stayed up.
  */
 export const isBack = ({ verdict }: Pick<HostFacts, 'verdict'>): boolean => verdict === 'none';
+
+/** Whether the host counts as failed, or is undecided and lost on the hub. */
+export function isFailed(host: string, { hosts, world }: Plan): boolean {
+	const { verdict = 'none', vector = {} } = hosts.get(host) ?? {};
+	const isLost =
+		world.snapshots[world.settings.hub]?.down[host] !== undefined || isUpNowhere(vector);
+	return verdict === 'recovery' || (verdict === 'undecided' && isLost);
+}
+
+/** Whether Nova had no VM on the host when its maintenance began, as after `drain`. */
+export const isEmptyInMaintenance = (
+	{ host, maintenance }: HostFacts,
+	{ stored }: World,
+): boolean =>
+	maintenance !== null && stored.annotations['maintenance-vms'][host]?.value.ids.length === 0;

@@ -2,12 +2,14 @@
 
 import type { EpochMs } from '#core/base/time.ts';
 import { fencingStatusOf, isContradicted } from '#core/decide/host/fencing-status.ts';
+import { otherViews } from '#core/decide/host/vote.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import { reasons } from '#core/messages/reasons.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { lastReadingAt } from '#core/model/incident.ts';
 import type { BmcAnswer } from '#core/model/view.ts';
 import type { HostFacts } from '#core/model/world.ts';
+import { currentOutageOf } from './outage.ts';
 
 export type Power = 'on' | 'off' | 'unknown';
 
@@ -24,7 +26,7 @@ function readingOfIncident({ incident }: HostFacts): BmcReading | null {
 }
 
 /**
- * Returns the BMC's last answer in this outage, to this controller or to a round of fencing. An answer
+ * Returns the BMC's last answer in this outage, to any controller or to a round of fencing. An answer
  * from before our power-off is outdated.
  */
 export function lastBmcReadingOf(facts: HostFacts, { view, world }: Plan): BmcReading | null {
@@ -33,8 +35,13 @@ export function lastBmcReadingOf(facts: HostFacts, { view, world }: Plan): BmcRe
 		answer: series.answer,
 		at: Math.round(world.now - (world.uptime - series.lastAt) * 1000),
 	};
+	// Only one controller goes on polling a BMC that says "off". A peer's uptime dates nothing here.
+	const ofPeers = otherViews(world).flatMap(([, { hosts }]) => {
+		const answer = hosts.get(facts.host)?.power?.answer;
+		return answer ? { answer, at: currentOutageOf(facts.host, world.stored)?.failed_at ?? 0 } : [];
+	});
 	const poweredOffAt = facts.incident?.fencing?.off_at ?? 0;
-	const readings = [own, readingOfIncident(facts)].flatMap((one) =>
+	const readings = [own, readingOfIncident(facts), ...ofPeers].flatMap((one) =>
 		one && one.at >= poweredOffAt ? one : [],
 	);
 	// A BMC takes one login at a time, so it may fail one controller while it answers another.

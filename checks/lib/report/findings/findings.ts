@@ -1,6 +1,7 @@
 /** Creates and sorts findings: the problems that checks and `status` report to operators. */
 
 import { hostIdOf } from '#core/model/names.ts';
+import { pausesInForce, type World } from '#core/model/world.ts';
 import { messageFor } from '../../messages/findings.ts';
 import type { Code, Finding, Level, Situation } from '../../model/finding.ts';
 import type { FindingFacts } from '../../model/finding-facts.ts';
@@ -15,6 +16,10 @@ export function finding<C extends Code>(
 	const host = 'name' in facts && typeof facts.name === 'string' ? hostIdOf(facts.name) : null;
 	return { code, level, host, why: facts, ...messageFor(code, facts, situation) };
 }
+
+/** Whether an operator has said that no host needs a page: by a pause, or by `mode: observe`. */
+export const arePagesMuted = (world: World): boolean =>
+	world.settings.mode === 'observe' || pausesInForce(world).length > 0;
 
 /** Sorts critical findings before warnings, and keeps the order otherwise. */
 export const worstFirst = (findings: readonly Finding[]): Finding[] =>

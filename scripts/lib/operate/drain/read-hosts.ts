@@ -31,5 +31,6 @@ export async function readComputeHosts(
 		const report = reportOn(host);
 		return [host, { report, service, missing: missingNetworksOf(report.facts, world) }] as const;
 	});
-	return { world, byHost: new Map(hosts), storagePaths: world.settings.storagePaths };
+	const { storagePaths, heartbeatNetwork } = world.settings;
+	return { world, byHost: new Map(hosts), storagePaths, heartbeatNetwork };
 }

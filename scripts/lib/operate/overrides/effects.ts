@@ -3,7 +3,7 @@
  * because `pause` must work while nothing else does.
  */
 
-import { groupNamesText } from '#checks/messages/groups.ts';
+import { groupNamesText } from '#checks/messages/parts.ts';
 import { mayBeBlocked } from '#core/decide/fencing/block.ts';
 import { isHeldBy, isLastKnownFailed } from '#core/decide/host/state.ts';
 import { isEvacuationOver, wasPowerOffSent } from '#core/model/incident.ts';

@@ -78,12 +78,14 @@ export async function tryToStart(task: Task) {
 	}
 }
 
-/** Waits for the hosts to come back, and powers off those that do not. */
-export async function powerOffIfStillDown(task: Task) {
+/** Waits for the VMs of the hosts, or of those that are named, to work again. Powers off the other hosts. */
+export async function powerOffIfStillDown(task: Task, names = '') {
 	const { world, hostsWithoutNews, command } = task;
+	const named: string[] = names.match(/n\d\d/g) ?? [...task.hosts];
 	await world.sleep(bootSeconds(world));
+	const serves = (host: string) => world.nova.canWrite(host) && world.hasLink(host, 'tenant');
 	const down = (command ? task.hosts : hostsWithoutNews()).filter(
-		(host) => !world.nova.canWrite(host) && world.machine(host).state !== 'booting',
+		(host) => named.includes(host) && !serves(host) && world.machine(host).state !== 'booting',
 	);
 	return down.length > 0 ? powerOff({ ...task, hosts: down }) : 'stop';
 }
@@ -145,6 +147,12 @@ export async function disableUntilRepaired({ world, text, command, run }: Task, 
 		enableLater(host);
 	}
 	if (command && text.includes('Nothing was changed')) await run(command);
+}
+
+/** Makes true what a page asks for before its `recover`. */
+export function disableAsTold(task: Task, line: string): void {
+	const [, names] = /you have disabled (n\d\d(?:, n\d\d)*) in Nova/.exec(task.text) ?? [];
+	if (names && line.startsWith('recover')) void disableUntilRepaired(task, names);
 }
 
 /** Drains hosts whose links the operator could not repair, and returns each to service once its link is back. */

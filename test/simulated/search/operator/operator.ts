@@ -10,7 +10,7 @@ import type { Verdicts } from '../oracles/verdicts.ts';
 import type { Script } from '../script.ts';
 import type { Step, Story } from '../story.ts';
 import { isCommandLine, type SentEvent, type World } from '../world/world.ts';
-import type { Task } from './actions.ts';
+import { disableAsTold, type Task } from './actions.ts';
 import { isDeadHardware } from './hardware.ts';
 import { type ReadStep, stepsIn } from './phrases.ts';
 
@@ -78,6 +78,8 @@ export class Operator {
 		// The all-clear of a group does not replace the good news of its hosts, which has their steps.
 		const news = events
 			.slice(events.indexOf(event) + 1)
+			// Two pages of one run stand side by side.
+			.filter(({ at, level }) => at > event.at + 2 || level !== 'critical')
 			.filter(
 				({ level, hosts }) => event.level !== 'info' || level !== 'info' || hosts.length === 1,
 			);
@@ -99,6 +101,7 @@ export class Operator {
 			faultsOf: (host) => script.openFaultsOf(host),
 			follow: (text) => this.#follow(text, task),
 			run: async (line, controller) => {
+				if (task.isPage) disableAsTold(task, line);
 				if (++commands <= maxCommands) await this.#run(line, task, controller);
 			},
 		};
@@ -127,7 +130,8 @@ export class Operator {
 		);
 		this.#runningCommands.delete(line);
 		if (wasKilled) return world.sleep(60).then(() => task.run(line));
-		if (!ok && task.isPage) this.#judgeRefusal(line, named, text);
+		// A command that has waited in vain has accepted its hosts.
+		if (!ok && task.isPage && !text.includes(': waiting: ')) this.#judgeRefusal(line, named, text);
 		if (ok && words[0] === 'acknowledge')
 			for (const host of named) {
 				world.history('acknowledged', host).mark();
@@ -153,7 +157,12 @@ export class Operator {
 			world.lastFindings.some(({ next }) => next.includes(`run: hostmonitor ${name} ${host}`));
 		const isUnchanged =
 			!hasJustChanged(world, world.hosts, 90) && world.now - this.#script.lastStepAt > 90;
-		if (hosts.length > 0 && hosts.every(isAdvised) && isUnchanged && !world.nova.isAway)
+		if (
+			hosts.length > 0 &&
+			hosts.every(isAdvised) &&
+			isUnchanged &&
+			world.history('vms-readable').isTrue
+		)
 			this.#verdicts.judge('bad-advice/refused', `${line} GOT: ${text.replaceAll('\n', ' ')}`);
 	}
 }

@@ -6,7 +6,6 @@ import { decideTriggers } from '#checks/events/decide/event-triggers.ts';
 import { queuedEventOf } from '#checks/events/decide/queued-event.ts';
 import { failedRecoveryTriggers } from '#checks/events/decide/recovery-triggers.ts';
 import { eventInput, eventMessages } from '#checks/messages/events.ts';
-import { stormWording } from '#checks/messages/groups.ts';
 import { lineOf } from '#checks/messages/parts.ts';
 import { recoveredWording } from '#checks/messages/recovery-summary.ts';
 import { finding } from '#checks/report/findings/findings.ts';
@@ -130,19 +129,6 @@ for (const code of ['host-blocked', 'block-missing'] as const) {
 		);
 	});
 }
-
-test("a group's command has --is-off only if a host without a BMC's answer cannot be blocked", () => {
-	const group = { names: ['n1', 'n2'], networks: [], unreachable: true, racks: [] };
-	const messageOf = (...blockable: boolean[]) =>
-		stormWording(
-			group,
-			finding('host-dead', 2, { name: 'n1' }),
-			blockable.map((isBlockable) => ({ power: 'nothing', isBlockable })),
-			{},
-		).next;
-	assert.match(messageOf(true, true), /Ceph's blocklist .* recover n1 n2 --reason/);
-	assert.match(messageOf(true, false), /without power .* recover n1 n2 --is-off/);
-});
 
 test('the test event is no smaller than the alarm for a host with 300 VMs', () => {
 	const about = { kind: 'test', about: [], level: 'info', code: null, host: null } as const;

@@ -16,6 +16,7 @@ import {
 	shorten,
 } from '#core/messages/text.ts';
 import { everyFinding } from '#test/fixtures/samples/every-finding.ts';
+import { stepsFor } from '#test/fixtures/samples/steps.ts';
 import { findingLinePattern } from '#test/support/findings.ts';
 import { hostNames, overrideOf } from '#test/support/memory/world.ts';
 
@@ -96,7 +97,7 @@ const withoutStorage = {
 } as const;
 for (const [caveat, pattern, applies, appliesNot] of [
 	['the loss of local disks', /erases local disks/, {}, { hasSharedDisks: true }],
-	['a power-off by hand', /you have powered off n1/, {}, { powersOff: true }],
+	['a power-off by hand', /power n1 off/, {}, stepsFor('held-by-together', withoutStorage, 'bmc')],
 	[
 		'an evacuated host that may run',
 		/^power off n7, or evacuated VMs.* Then /,
@@ -106,7 +107,10 @@ for (const [caveat, pattern, applies, appliesNot] of [
 ] as const) {
 	test(`${caveat} is mentioned only if it applies`, () => {
 		const adviceIn = (situation: Situation) => {
-			const { next, details } = finding('held-by-together', 2, withoutStorage, situation);
+			const { next, details } = finding('held-by-together', 2, withoutStorage, {
+				...stepsFor('held-by-together', withoutStorage, 'by-hand'),
+				...situation,
+			});
 			return `${next} ${details}`;
 		};
 		assert.match(adviceIn(applies), pattern);
@@ -194,13 +198,10 @@ test('a handler summarises a cycle in one line', () => {
 });
 test('VMs that have moved and are stopped need a start, and no evacuation', () => {
 	const vms = { total: 2, running: 0, failed: 0, why: [] };
-	const { next } = finding('recovery-failed', 2, {
-		name: 'n1',
-		uuid: 'u',
-		status: 'finished',
-		vms,
-	});
-	assert.match(next, /n1 is off.*start the VMs that have moved/);
+	const facts = { name: 'n1', uuid: 'u', status: 'finished', vms } as const;
+	const { summary, step } = finding('recovery-failed', 2, facts);
+	assert.match(summary, /VMs have moved but are stopped/);
+	assert.equal(step, 'start-moved-vms');
 });
 
 test('a host that is back within minutes of its notification is not promised an evacuation', () => {

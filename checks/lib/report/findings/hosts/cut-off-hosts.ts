@@ -10,9 +10,9 @@ import {
 	reachCheckPasses,
 } from '#core/decide/host/reach-checks.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
-import { isInForce, pausesInForce, type World } from '#core/model/world.ts';
+import { isInForce, type World } from '#core/model/world.ts';
 import { type Finding, levels } from '../../../model/finding.ts';
-import { finding } from '../findings.ts';
+import { arePagesMuted, finding } from '../findings.ts';
 
 /** Returns the hosts that are up on the hub and have reach checks, with the networks that they miss. */
 function checkedHosts(world: World) {
@@ -53,10 +53,7 @@ export function isDownForMostHosts(network: string, world: World): boolean {
 
 /** Returns the findings by host. Like a failed host, they only warn in a pause and in `observe` mode. */
 export function cutOffFindings(world: World): ReadonlyMap<string, Finding> {
-	const level =
-		pausesInForce(world).length > 0 || world.settings.mode === 'observe'
-			? levels.warning
-			: levels.critical;
+	const level = arePagesMuted(world) ? levels.warning : levels.critical;
 	return new Map(
 		checkedHostsInService(world)
 			.filter(({ networks }) => networks.length > 0)

@@ -6,10 +6,10 @@ import type { Plan } from '#core/decide/plan.ts';
 import { isUpNowhere } from '#core/model/health.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
 import { timers } from '#core/model/timers.ts';
-import { type HostFacts, pausesInForce } from '#core/model/world.ts';
+import type { HostFacts } from '#core/model/world.ts';
 import { isEmptyHost } from '#core/vms/decide/empty-hosts.ts';
 import { type Finding, levels } from '../../../model/finding.ts';
-import { finding } from '../findings.ts';
+import { arePagesMuted, finding } from '../findings.ts';
 
 /** A host counts as flapping once it has this many failures in one series. */
 const flappingFailures = 5;
@@ -48,9 +48,8 @@ export function flappingFindingOr(other: Finding | null, facts: HostFacts, plan:
 	const { settings } = world;
 	const [failures, state] = [failuresInSeries(host, view), view.hosts.get(host)];
 	if (failures < flappingFailures || !state || maintenance || incident) return other;
-	const isPaused = pausesInForce(world).length > 0;
 	const networks = inDisplayOrder(settings.networks).filter((network) => network in state.outages);
-	const isMuted = isPaused || settings.mode === 'observe' || isEmptyHost(facts, world);
+	const isMuted = arePagesMuted(world) || isEmptyHost(facts, world);
 	const level = isMuted ? levels.warning : levels.critical;
 	if (other && other.level >= level && staysDownAfterFlapping(host, plan)) return other;
 	return finding('host-flapping', level, { name, failures, networks });

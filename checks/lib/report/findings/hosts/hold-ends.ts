@@ -3,7 +3,7 @@
 import type { EpochMs } from '#core/base/time.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import type { StormHoldEnd } from '#core/model/storm-hold-end.ts';
-import { withHoldEndOutlook } from '../../../messages/hold-remedies.ts';
+import { withHoldEndOutlook } from '../../../messages/hold-ends.ts';
 import { reworded } from '../../../messages/parts.ts';
 import type { Finding } from '../../../model/finding.ts';
 import type { HoldEndFacts } from '../../../model/finding-facts.ts';

@@ -8,9 +8,9 @@ import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
 import type { Vector } from '#core/model/health.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
-import { pausesInForce } from '#core/model/world.ts';
 import { type Finding, levels } from '../../../model/finding.ts';
-import { networkWithoutVms } from '../situation.ts';
+import { networkWithoutVms } from '../../../model/networks.ts';
+import { arePagesMuted } from '../findings.ts';
 
 /** A boot, the restart of an agent and a converging spanning tree are over within this time. */
 export const minLossSeconds: Seconds = 180;
@@ -31,7 +31,7 @@ export function withCutOffHostsCritical(
 	seconds: Seconds,
 ): readonly Finding[] {
 	const { settings, uptime } = plan.world;
-	if (settings.mode === 'observe' || pausesInForce(plan.world).length > 0) return findings;
+	if (arePagesMuted(plan.world)) return findings;
 	const hasLost = ({ code, host, why: facts }: Finding, network: string) => {
 		if (code !== 'left-alone' || host === null || facts.ill[network] !== 'down') return false;
 		if (isRedundantPath(network, downOn(facts.ill), settings.storagePaths)) return false;

@@ -30,6 +30,7 @@ import {
 import { type Finding, levels } from '../../../model/finding.ts';
 import { credentialsExpireSoon } from '../../../model/permission.ts';
 import { finding } from '../findings.ts';
+import { segmentsOf } from '../situation.ts';
 import { isForgottenHost } from './coverage.ts';
 import { decideMissingReserves, missingReserveFindings } from './reserved-hosts.ts';
 
@@ -247,14 +248,14 @@ function refusedNameFindings({ names, monitored }: Comparison): Finding[] {
  * Reports monitored hosts that are in no failover segment, or that match several Masakari hosts.
  */
 function noSegmentFindings({ hosts, names, monitored, snapshots, vectors }: Comparison): Finding[] {
-	const unpaired = unpairedNames(hosts, snapshots);
+	const [unpaired, segments] = [unpairedNames(hosts, snapshots), segmentsOf(hosts)];
 	return monitored.flatMap((host): Finding[] => {
 		const name = names.get(host) ?? host;
 		if (hosts.has(host) || !isValidNotificationName(name)) return [];
 		const candidates = ambiguousNames(host, unpaired);
 		const isPartlyReachable = !isUpNowhere(vectors.get(host) ?? {});
 		if (candidates.length === 0)
-			return [finding('no-segment', levels.warning, { name }, { isPartlyReachable })];
+			return [finding('no-segment', levels.warning, { name }, { isPartlyReachable, segments })];
 		return [finding('name-ambiguous', levels.warning, { name, names: candidates })];
 	});
 }

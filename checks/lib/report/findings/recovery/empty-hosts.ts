@@ -49,10 +49,13 @@ const codesThatAdviseRecovery: readonly Code[] = [
 ];
 
 /** A recovery would bring no VM of an empty host back, so its step does not lead to `recover`. */
-export function withoutNeedlessRecovery(found: Finding, { hosts, world }: Plan): Finding {
-	const facts = hosts.get(found.host ?? '');
-	const isDead = facts && isUpNowhere(facts.vector) && !isPlannedOutage(facts);
-	if (!isDead || found.level !== levels.warning || !isEmptyHost(facts, world)) return found;
-	if (!codesThatAdviseRecovery.includes(found.code)) return found;
-	return reworded(found, { ...found, ...emptyHostStep(facts.name) });
+export function needsNoRecovery({ host, level, code }: Finding, { hosts, world }: Plan): boolean {
+	const facts = hosts.get(host ?? '');
+	if (!facts || level !== levels.warning || !codesThatAdviseRecovery.includes(code)) return false;
+	return isUpNowhere(facts.vector) && !isPlannedOutage(facts) && isEmptyHost(facts, world);
 }
+
+export const withoutNeedlessRecovery = (found: Finding, plan: Plan): Finding =>
+	needsNoRecovery(found, plan) && 'name' in found.why
+		? reworded(found, { ...found, ...emptyHostStep(found.why.name) })
+		: found;

@@ -11,11 +11,11 @@ import { hostMatcher } from '#core/model/host-match.ts';
 import { stallsTcp } from '#core/model/links.ts';
 import { downVmsOn, recoveryOf, vmListOf, vmLists } from '#core/model/stored-vm-lists.ts';
 import { timers, timersMs } from '#core/model/timers.ts';
-import { pausesInForce } from '#core/model/world.ts';
-import { sparesVms } from '../../../messages/parts.ts';
 import { type Finding, levels, type UnservedVm } from '../../../model/finding.ts';
+import { networkWithoutVms, sparesVms } from '../../../model/networks.ts';
+import { isEmptyInMaintenance } from '../../answers/outage.ts';
 import { badLinks } from '../../links/blame.ts';
-import { networkWithoutVms } from '../situation.ts';
+import { arePagesMuted } from '../findings.ts';
 
 type Trouble = Pick<UnservedVm, 'destination' | 'cause'> & { readonly since: EpochMs };
 
@@ -31,11 +31,13 @@ function networkTroubles({ hosts, view, world }: Plan): Map<string, Trouble> {
 	for (const link of badLinks(world))
 		if (link.kind === 'host' && stallsTcp(link.fault) && !sparesVms([link.network], cloud))
 			troubles.set(link.host, { destination: link.host, cause: 'bad-link', since: Infinity });
-	for (const { host, verdict, vector } of hosts.values()) {
+	for (const facts of hosts.values()) {
+		const { host, verdict, vector } = facts;
 		const lost = Object.entries(view.hosts.get(host)?.runsWithout ?? {}).filter(
 			([network]) => vector[network] !== 'up' && !sparesVms([network], cloud),
 		);
-		if (verdict !== 'none' || lost.length === 0) continue;
+		// `on` is not read again, so only the maintenance shows that a drain has moved the VMs on.
+		if (verdict !== 'none' || lost.length === 0 || isEmptyInMaintenance(facts, world)) continue;
 		const seenAt = Math.min(...lost.map(([, at]) => at));
 		// A loss that this controller has found right after its boot may have any age.
 		const since = seenAt < timers.longRunWithoutNetwork ? 0 : wallTimeMs(seenAt, world);
@@ -109,7 +111,7 @@ export function withDestinationsCritical(
 	unserved: readonly UnservedVm[],
 	{ world }: Plan,
 ): readonly Finding[] {
-	if (world.settings.mode === 'observe' || pausesInForce(world).length > 0) return findings;
+	if (arePagesMuted(world)) return findings;
 	return findings.map((found) =>
 		found.code === 'left-alone' && unservedVmsFor(found, unserved).length > 0
 			? { ...found, level: levels.critical }

@@ -22,6 +22,7 @@ export interface ComputeHost {
 export interface ComputeHosts {
 	readonly byHost: ReadonlyMap<string, ComputeHost>;
 	readonly storagePaths: StoragePaths | undefined;
+	readonly heartbeatNetwork: string | undefined;
 }
 
 /** Returns the networks that the host lacks, or on which its link is unusable. */
@@ -54,7 +55,7 @@ export function sourceObstacleOf(name: string, hosts: ComputeHosts): string | nu
 	const unknown = host.missing.filter((network) => host.report.networks[network] === 'unknown');
 	if (unknown.length > 0)
 		return `The state of ${name} on ${networksText(unknown)} is unknown. ${explainText(name)}`;
-	const lost = networksThatStopMigration(lostNetworksOf(host), hosts.storagePaths);
+	const lost = networksThatStopMigration(lostNetworksOf(host), hosts);
 	return lost.length > 0
 		? `${name} has no usable link to ${networksText(lost)}, so a migration could hang. ${explainText(name)}`
 		: null;

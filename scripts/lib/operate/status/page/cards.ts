@@ -4,8 +4,8 @@
  * be true of all of them.
  */
 
-import { groupNamesText, withAllHostsInCommand } from '#checks/messages/groups.ts';
-import { sentences } from '#checks/messages/parts.ts';
+import { withAllHostsInCommand } from '#checks/messages/groups.ts';
+import { groupNamesText, sentences } from '#checks/messages/parts.ts';
 import type { Finding, Situation } from '#checks/model/finding.ts';
 import {
 	countDownVms,
@@ -94,9 +94,9 @@ function sharedSummary({ shared, members }: Alike, down: DownVmsByHost): string 
 		const total = moved.reduce((a, b) => a + b);
 		return `${hosts} have failed: ${countText(total, 'VM')} moved, and none is down`;
 	}
-	const count = downVmCountText(
-		countDownVms(members.flatMap(({ host }) => down.get(host ?? '') ?? [])),
-	);
+	const count =
+		!isForecast(shared) &&
+		downVmCountText(countDownVms(members.flatMap(({ host }) => down.get(host ?? '') ?? [])));
 	return count
 		? `${hosts} have had an outage: ${count.slice(0, -1)}`
 		: capitalize(shared.summary.replace(placeholder, `each of ${hosts}`));
@@ -161,7 +161,7 @@ export function cardsOf(
 		const shared = isAlone ? found : anonymous(found, plan, cloud);
 		const { code, level, summary, outlook, next } = shared;
 		// The hosts of one outage share a card, whatever their numbers of VMs.
-		const ofOthers = down.has(found.host ?? '') ? 'has VMs down' : summary;
+		const ofOthers = down.has(found.host ?? '') && !isForecast(found) ? 'has VMs down' : summary;
 		const subject = movedVmsOf(found) === null ? ofOthers : outageOf.get(found);
 		const key = isAlone ? problem : JSON.stringify([code, level, subject, outlook, next]);
 		const earlier = byMessage.get(key);

@@ -200,7 +200,7 @@ const cases: readonly (readonly [string, CloudSpec, ...Finding[]])[] = [
 	[
 		'a monitored host in no segment is a warning that keeps the spelling of its name',
 		{ hosts: { N7: 'up/up/up' } },
-		finding('no-segment', 1, { name: 'N7' }),
+		finding('no-segment', 1, { name: 'N7' }, { segments: ['rack-1'] }),
 	],
 	[
 		'a monitored host with a name that Masakari refuses is a warning, in a segment or not',
