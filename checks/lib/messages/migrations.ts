@@ -7,7 +7,7 @@ import type { HostFindingFacts } from '../model/finding-facts.ts';
 import type { HeldHost } from './parts.ts';
 import { run, sentences, type Templates, vmsText, type Wording } from './parts.ts';
 import { answerYes, evacuateCommand, resetCommand } from './rebuilds.ts';
-import { leadStepOf, thenRecoverIf } from './step.ts';
+import { thenRecoverIf } from './step.ts';
 
 /** The words that the texts of one step are made of. `id` is `ID` if several VMs are in that step. */
 interface Names {
@@ -169,12 +169,9 @@ export function migrationRemedy(vms: readonly MigratingVm[], host: HeldHost) {
 		host.only || host.sendsHeartbeats || vms.some(({ step }) => step === 'revert-from');
 	const isRestoredByBoot = vms.every((vm) => vm.step === 'copy-from' && !vm.needs_operator);
 	const boot = isRestoredByBoot ? `start ${name}, which restores the disk. Otherwise ` : '';
-	const step = leadStepOf(host);
 	const repair = joined(repairsOf(vms, name, { isHeld: true }));
 	const cutPower = host.isOff ? `make sure that ${name} stays off.` : `power ${name} off.`;
-	const isSeen = step.kind === 'recover' && step.proof === 'seen';
-	const ifOff = isSeen ? `you have seen ${name} without power` : `${name} is off`;
-	const lead = `${mayEnd ? 'wait while Nova goes on. Otherwise ' : boot}${cutPower} ${capitalize(repair)} Only once ${ifOff}`;
+	const lead = `${mayEnd ? 'wait while Nova goes on. Otherwise ' : boot}${cutPower} ${capitalize(repair)} Only once ${name} is off`;
 	return {
 		cause: 'Nova was migrating a VM',
 		evidence: migratingVmsText(vms, name),

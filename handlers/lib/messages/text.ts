@@ -14,7 +14,7 @@ export interface Message {
 }
 
 /** A list of names in a message is cut after this many. */
-const maxListedNames = 5;
+export const maxListedNames = 5;
 
 /**
  * Writes the characters that change the direction of text as `\u202e`. Otherwise a reason or a VM's

@@ -83,6 +83,35 @@ test("the drain in a group's page works, and ends that page", async () => {
 	await until(() => events.some(({ group }) => group?.ends === page.id));
 });
 
+test('while Nova can move no VM, the page advises no recover', async () => {
+	const { page } = await afterPage((cloud) => {
+		cloud.nova.isAway = true;
+		hang('n01')(cloud);
+	});
+	assert.doesNotMatch(page.text, /hostmonitor recover/);
+});
+
+test("of a rack's two commands, only the one whose hosts have local disks has --yes", async () => {
+	const { page } = await afterPage(
+		(cloud) => {
+			cloud.power.hasEntry = (host) => host !== 'n03';
+			for (const vm of cloud.nova.vmsOn('n03')) vm.hasLocalDisk = true;
+			for (const host of ['n01', 'n02', 'n03']) hang(host)(cloud);
+		},
+		{},
+		9,
+	);
+	assert.match(page.text, /recover n01 n02 --power-off --reason "TEXT"(?! --yes)/);
+	assert.match(page.text, /recover n03 --is-off --reason "TEXT" --yes/);
+});
+
+test('a host that can no longer be drained pages again, with a power-off', async () => {
+	const { cloud, page, pages, until } = await afterPage(cut(['n01'], 'tenant'));
+	assert.match(page.text, /hostmonitor drain n01/);
+	cloud.networks.cut('n01', cloud.time.seconds + 1, Infinity, ['management']);
+	await until(() => pages().some(({ text }) => /power n01 off/.test(text)));
+});
+
 const agentOf = (name: string) => ({ http_addr: `unix:///run/consul/${name}.sock` });
 
 for (const [bond, other] of [

@@ -46,7 +46,10 @@ export function lastBmcReadingOf(facts: HostFacts, { view, world }: Plan): BmcRe
 	);
 	// A BMC takes one login at a time, so it may fail one controller while it answers another.
 	const isAnswer = ({ answer }: BmcReading) => Number(answer !== 'nothing');
-	return readings.sort((a, b) => isAnswer(b) - isAnswer(a) || b.at - a.at)[0] ?? null;
+	// Among peers, an "off" may be the last word of one that has stopped polling.
+	const isOn = ({ answer }: BmcReading) => Number(answer === 'on');
+	readings.sort((a, b) => isAnswer(b) - isAnswer(a) || b.at - a.at || isOn(b) - isOn(a));
+	return readings[0] ?? null;
 }
 
 /** A host that is up on any network has power. Of the others, only the BMC or an operator can tell. */

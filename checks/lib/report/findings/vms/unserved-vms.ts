@@ -36,8 +36,7 @@ function networkTroubles({ hosts, view, world }: Plan): Map<string, Trouble> {
 		const lost = Object.entries(view.hosts.get(host)?.runsWithout ?? {}).filter(
 			([network]) => vector[network] !== 'up' && !sparesVms([network], cloud),
 		);
-		// `on` is not read again, so only the maintenance shows that a drain has moved the VMs on.
-		if (verdict !== 'none' || lost.length === 0 || isEmptyInMaintenance(facts, world)) continue;
+		if (verdict !== 'none' || lost.length === 0) continue;
 		const seenAt = Math.min(...lost.map(([, at]) => at));
 		// A loss that this controller has found right after its boot may have any age.
 		const since = seenAt < timers.longRunWithoutNetwork ? 0 : wallTimeMs(seenAt, world);
@@ -80,6 +79,12 @@ export function unservedVmsOf(plan: Plan): UnservedVm[] {
 		const isListed = vmListOf(host, stored)?.vms?.some((vm) => vm.id === id);
 		return isListed || failure.since > endedAt ? undefined : failure;
 	};
+	/** Nor does `on` show that a drain has moved a VM on. Only the maintenance does, which has begun since. */
+	const isDrainedSince = (host: string, arrivedAt: EpochMs) => {
+		const facts = plan.hosts.get(host);
+		const beganAt = stored.maintenance[host]?.value.at ?? 0;
+		return !!facts && isEmptyInMaintenance(facts, plan.world) && arrivedAt <= beganAt;
+	};
 	return lists.flatMap(([source, list]) => {
 		const { status_at = 0 } = recoveryOf(source, list, stored)?.record ?? {};
 		const endedAt = Math.max(list.running_at ?? now, status_at) + timersMs.detectionSkew;
@@ -88,6 +93,8 @@ export function unservedVmsOf(plan: Plan): UnservedVm[] {
 				state === 'running' && on && (byVm.get(id) ?? troubleOn(search(on)[0] ?? '', id, endedAt));
 			if (!trouble) return [];
 			const { destination, cause, since } = trouble;
+			const arrivedAt = list.running_at ?? Math.max(list.at, status_at);
+			if (cause === 'lost-network' && isDrainedSince(destination, arrivedAt)) return [];
 			return { name, source, destination, cause, isSinceArrival: since <= endedAt };
 		});
 	});
