@@ -108,7 +108,7 @@ test("the first three results for an operator's own words have the section that 
 		'stop hostmonitor emergency': /^operations#stop-hostmonitor-in-an-emergency$/,
 		'add a new compute host': /^hosts#add-a-host$/,
 		'rotate gossip key': /^key-rotation#/,
-		'send alerts to slack': /^events#set-up-apprise$/,
+		'send alerts to slack': /^events#set-up-apprise-for-slack-and-others$/,
 		'patch kernel reboot compute node': /^maintenance#(patch|reboot-or-shut-down)-a-host$/,
 		'firewall ports': /^requirements#ports-and-firewalls$/,
 		'BMC does not answer': /^(fencing#when-the-bmc-fails|runbook#bmc-unreadable)/,
