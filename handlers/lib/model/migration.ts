@@ -75,7 +75,7 @@ export const isMarkOf = (
  * A source stores `running` before it sends any memory, so until then the guest cannot have switched.
  * No later status proves anything: a VM without a guest can have `completed`, and a healthy one `running`.
  */
-const hasNotBegun = (record: Migration | undefined): boolean =>
+export const hasNotBegun = (record: Migration | undefined): boolean =>
 	['accepted', 'queued', 'preparing'].includes(record?.status ?? '');
 
 /**

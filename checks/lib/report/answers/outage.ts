@@ -54,7 +54,7 @@ export function isFailed(host: string, { hosts, world }: Plan): boolean {
 	return verdict === 'recovery' || (verdict === 'undecided' && isLost);
 }
 
-/** Whether Nova had no VM on the host when its maintenance began, as after `drain`. */
+/** Whether Nova had no VM on the host, or only stopped ones, when its maintenance began, as after `drain`. */
 export const isEmptyInMaintenance = (
 	{ host, maintenance }: HostFacts,
 	{ stored }: World,

@@ -87,8 +87,9 @@ function lostStepOf(vm: Vm, { records }: MovingVm, { list, vms }: Evidence): Mig
 	if (!isEvacuated && vm.host === move.to) return null;
 	const hasBootedUnseen = awaitsListing(list) && list.back_at !== undefined;
 	const isListed = vms.some(({ id }) => id === vm.id);
+	// With post-copy, the status is `running (post-copy)`.
 	const isLost =
-		move.status === 'running' || (move.status === 'error' && hasBootedUnseen && isListed);
+		move.status.startsWith('running') || (move.status === 'error' && hasBootedUnseen && isListed);
 	return isLost ? 'live-from' : null;
 }
 

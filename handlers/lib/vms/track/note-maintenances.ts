@@ -37,7 +37,9 @@ export async function noteVmsInMaintenance(
 		const earlier = vmLists(stored).flatMap(([, list]) =>
 			movedVmsOf(list).filter(({ on }) => on === name),
 		);
-		const ids = [...new Set([...onHost.value, ...earlier].map(({ id }) => id))];
+		// If its owner starts a stopped VM during the maintenance, nobody has planned for its outage.
+		const own = onHost.value.filter(({ status, task }) => status !== 'SHUTOFF' || task);
+		const ids = [...new Set([...own, ...earlier].map(({ id }) => id))];
 		await putAnnotation(context, stored, 'maintenance-vms', host, { version: 1, ids });
 	});
 }

@@ -3,7 +3,7 @@
 import { InputError } from '#core/base/errors.ts';
 import type { HostOverride } from '#core/model/kv.ts';
 import { valueWith } from '#core/model/maintenances.ts';
-import type { Vm } from '#core/model/openstack.ts';
+import type { Migration, Vm } from '#core/model/openstack.ts';
 import { readAllVms } from '#core/observe/nova.ts';
 import { parseHostOverride } from '#core/schema/kv/stored.ts';
 import { noteVmsInMaintenance } from '#core/vms/track/note-maintenances.ts';
@@ -21,16 +21,16 @@ import {
 import { type ComputeHosts, schedulingObstaclesOf, sourceObstacleOf } from './decide/obstacles.ts';
 import {
 	awaitMigrationsFrom,
-	errorRepairText,
 	isStopping,
 	type Migrator,
 	migrate,
 	outcomeText,
 	type Source,
 	stateText,
+	stepText,
 	vmText,
 } from './migrate.ts';
-import { answerOf, readComputeHosts } from './read-hosts.ts';
+import { askNova, patienceSeconds, patiently, readHostsPatiently } from './patience.ts';
 
 export interface Order {
 	/** All hosts of the command. */
@@ -49,20 +49,18 @@ function obstacleOf(host: string, { hosts }: Order, all: ComputeHosts): string |
 async function migrateAll(source: Source, order: Order, migrator: Migrator) {
 	const obstacleIn = (all: ComputeHosts) => {
 		const [obstacle = null] = schedulingObstaclesOf(order.hosts, all);
-		const found = obstacleOf(source.host, order, all) ?? obstacle;
-		if (found) migrator.stops.add(found);
-		return found;
+		return obstacleOf(source.host, order, all) ?? obstacle;
 	};
 	for (const tried = new Set<string>(); ;) {
 		await awaitMigrationsFrom(source, migrator);
-		const vms = answerOf(await readAllVms(source.name, migrator.nova));
+		const vms = await askNova(migrator, (nova) => readAllVms(source.name, nova));
 		if (isStopping(migrator)) return null;
-		const untried = vms.filter(({ id }) => !tried.has(id));
-		const due = smallestFirst(untried.filter(isMovable));
-		if (due.length === 0) return { remaining: vms, untried };
+		const due = smallestFirst(vms.filter((vm) => !tried.has(vm.id) && isMovable(vm)));
+		if (due.length === 0) return vms;
 		const total = tried.size + due.length;
 		for (const vm of due) {
 			const outcome = await migrate({ vm, source, to: null, obstacleIn }, migrator);
+			if (outcome?.kind === 'hindered') throw new InputError(outcome.why);
 			if (!outcome) return null;
 			tried.add(vm.id);
 			migrator.print(`${source.host}: [${tried.size}/${total}] ${outcomeText(vm, outcome)}`);
@@ -74,28 +72,48 @@ async function migrateAll(source: Source, order: Order, migrator: Migrator) {
  * Returns the VMs that Nova had begun to move to the host before it was disabled, and those whose owner can
  * still revert a resize, which would start them on this host again.
  */
-async function readArrivingVms({ name }: Source, { nova }: Migrator): Promise<Vm[]> {
-	const records = answerOf(await nova.readMigrations({ host: name }));
+async function readArrivingVms({ name }: Source, migrator: Migrator): Promise<Vm[]> {
+	const records = await askNova(migrator, (nova) => nova.readMigrations({ host: name }));
 	const open = records.filter((record) =>
 		record.to === name ? isOpenRecord(record) : isUnconfirmedResize(record),
 	);
-	const vms = await Promise.all(open.map(async ({ vm }) => answerOf(await nova.readVm(vm))));
+	const vms = await Promise.all(open.map(({ vm }) => askNova(migrator, (nova) => nova.readVm(vm))));
 	const mayArrive = (vm: Vm) => vm.task || vm.host === name || vm.status === 'VERIFY_RESIZE';
 	return vms.flatMap((vm) => (vm && mayArrive(vm) && !isStopped(vm) ? vm : []));
 }
 
+/**
+ * Waits until the host's nova-compute has completed its migrations, and returns one that it has not. It does
+ * that after the VM has left, and a reboot in between leaks the VM's allocation in Placement. An older record
+ * is one that nobody will complete.
+ */
+async function awaitCleanUp({ name }: Source, migrator: Migrator) {
+	const since = migrator.operator.clock.now() - patienceSeconds * 1000;
+	const isUnfinished = (record: Migration) =>
+		record.from === name &&
+		record.type === 'live-migration' &&
+		isOpenRecord(record) &&
+		(record.updatedAt ?? 0) >= since;
+	const read = () => askNova(migrator, (nova) => nova.readMigrations({ host: name }));
+	const whyAgain = (records: readonly Migration[]) =>
+		records.some(isUnfinished) ? `${name} is completing its last migration` : null;
+	return (await patiently(migrator, read, whyAgain)).find(isUnfinished);
+}
+
 async function beginMaintenance({ host }: Source, order: Order, migrator: Migrator) {
-	const { operator, nova, call, print } = migrator;
-	const all = await readComputeHosts(operator, nova);
+	const { operator, call, print } = migrator;
+	const all = await readHostsPatiently(migrator, (now) => obstacleOf(host, order, now));
 	const [obstacle, { stored }] = [obstacleOf(host, order, all), all.world];
 	if (obstacle) throw new InputError(obstacle);
 	const override = createOverride(operator, call.env, order.why, order.durationMs);
 	const { ofColleagues } = ownersFor(override.who, stored, operator);
-	await writePauseOrMaintenance<HostOverride>(
-		operator,
-		maintenanceKey(host),
-		parseHostOverride,
-		(before) => valueWith([override, ...ofColleagues(host, before)]),
+	await patiently(migrator, () =>
+		writePauseOrMaintenance<HostOverride>(
+			operator,
+			maintenanceKey(host),
+			parseHostOverride,
+			(before) => valueWith([override, ...ofColleagues(host, before)]),
+		),
 	);
 	print(`${host}: in maintenance${untilText(override)}`);
 	const service = all.byHost.get(host)?.service;
@@ -108,18 +126,25 @@ async function beginMaintenance({ host }: Source, order: Order, migrator: Migrat
  * maintenance is not evacuated, so that any VM which is still there would stay down.
  */
 export async function emptyHost(source: Source, order: Order, migrator: Migrator) {
-	const { print, nova } = migrator;
+	const { print } = migrator;
 	const left = await migrateAll(source, order, migrator);
 	if (!left) return false;
-	for (const vm of left.untried) {
-		const repair = errorRepairText(vm, source);
-		print(`${source.host}: ${vmText(vm)} stays: ${stateText(vm)}${repair && `.${repair}`}`);
+	for (const vm of left) {
+		const step = isStopped(vm) ? '' : `.${stepText(vm, source)}`;
+		print(`${source.host}: ${vmText(vm)} stays: ${stateText(vm)}${step}`);
 	}
-	if (!left.remaining.every(isStopped)) return false;
+	if (!left.every(isStopped)) return false;
+	const unfinished = await awaitCleanUp(source, migrator);
+	if (unfinished) {
+		print(
+			`${source.host}: its nova-compute has not completed the migration of ${unfinished.vm}. See its log, and run this command again.`,
+		);
+		return false;
+	}
 	// The records are read before the VMs, so that a VM which arrives in between is in one of the two.
 	const arriving = await readArrivingVms(source, migrator);
-	const running = answerOf(await readAllVms(source.name, nova)).filter((vm) => !isStopped(vm));
-	const [late] = [...arriving, ...running];
+	const onHost = await askNova(migrator, (nova) => readAllVms(source.name, nova));
+	const [late] = [...arriving, ...onHost.filter((vm) => !isStopped(vm))];
 	if (late) {
 		const why =
 			late.status === 'VERIFY_RESIZE'

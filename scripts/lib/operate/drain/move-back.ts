@@ -22,7 +22,7 @@ import {
 	outcomeText,
 	vmText,
 } from './migrate.ts';
-import { answerOf, readComputeHosts } from './read-hosts.ts';
+import { askNova, readHostsPatiently } from './patience.ts';
 
 export const moveBackOption = {
 	help: [
@@ -39,13 +39,18 @@ export const moveBackOption = {
 const [traitSeconds, retryMs] = [75, 15_000];
 
 /** Returns the former VMs of the host with this name in Nova that are not back yet. */
-async function readFormerVms(name: string, { nova }: Migrator) {
-	const departures = lastDeparturesFrom(name, answerOf(await nova.readMigrations({ host: name })));
+async function readFormerVms(name: string, migrator: Migrator) {
+	const departures = lastDeparturesFrom(
+		name,
+		await askNova(migrator, (nova) => nova.readMigrations({ host: name })),
+	);
 	const [due, movedSince, atOrigin]: [Vm[], Vm[], Vm[]] = [[], [], []];
 	await mapWithLimit(departures, maxParallelRequests, async (departure) => {
-		const vm = answerOf(await nova.readVm(departure.vm));
+		const vm = await askNova(migrator, (nova) => nova.readVm(departure.vm));
 		if (!vm || vm.host === name) return;
-		const records = answerOf(await nova.readMigrations({ instance_uuid: vm.id }));
+		const records = await askNova(migrator, (nova) =>
+			nova.readMigrations({ instance_uuid: vm.id }),
+		);
 		if (wasMovedSince(departure, vm, records)) movedSince.push(vm);
 		else (isBackAtOrigin(records) ? atOrigin : due).push(vm);
 	});
@@ -58,12 +63,12 @@ export async function moveBack(
 	migrator: Migrator,
 	{ isDryRun, before }: { readonly isDryRun: boolean; readonly before: Result },
 ): Promise<Result> {
-	const { operator, nova, call } = migrator;
+	const { operator, call } = migrator;
 	const { clock } = operator;
 	const lines: string[] = [];
 	const print = isDryRun ? (line: string) => void lines.push(line) : migrator.print;
 	print(plainText(before.output));
-	const all = await readComputeHosts(operator, nova);
+	const all = await readHostsPatiently(migrator);
 	const hostsByName = new Map([...all.byHost].map(([host, { service }]) => [service.host, host]));
 	const traitEnd = clock.uptime() + traitSeconds;
 	// Two hosts may want VMs back from the same source, which sends one at a time.

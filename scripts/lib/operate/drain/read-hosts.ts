@@ -15,7 +15,7 @@ import type { ComputeHosts } from './decide/obstacles.ts';
 /** Returns the value of an answer of Nova, or throws. */
 export function answerOf<T>(result: NovaResult<T>): T {
 	if (result.ok) return result.value;
-	throw new MasakariError(`${result.error}. Check Nova's API, and run this command again.`);
+	throw new MasakariError(result.error);
 }
 
 export async function readComputeHosts(

@@ -1,7 +1,9 @@
 /** Decides by Nova's VMs and records which VMs are migrated, and what has become of a migration. */
 
-import { hasArrived, hasMoveFailed } from '#core/model/migration.ts';
+import type { EpochMs } from '#core/base/time.ts';
+import { hasArrived, hasMoveFailed, hasNotBegun, isRolledBack } from '#core/model/migration.ts';
 import type { Migration, Vm } from '#core/model/openstack.ts';
+import { runsInError } from '#core/model/vm-condition.ts';
 
 /** Nova migrates only these live. */
 export const hasMovableStatus = ({ status }: Pick<Vm, 'status'>): boolean =>
@@ -30,20 +32,34 @@ export const isUnconfirmedResize = (record: Migration): boolean =>
 	(record.status === 'finished' || isOpenRecord(record));
 
 /**
+ * - `waiting`: no memory is being copied, and the guest runs on the source. If that lasts, Nova has lost the
+ *   migration, as after a restart of nova-conductor or RabbitMQ.
  * - `contradictory`: the VM and its record disagree. Nova stores them one after the other, so that is normal
  *   for a moment. If it lasts, the migration is `unsafe`.
  * - `unsafe`: the guest may run on either host.
  */
-export type MigrationState = 'under-way' | 'moved' | 'failed' | 'contradictory' | 'unsafe';
+export type MigrationState =
+	'under-way' | 'moved' | 'failed' | 'waiting' | 'contradictory' | 'unsafe';
+
+/** A source stores its progress every few seconds, so nobody works on a record that is this old. */
+const abandonedAfterMs = 3_600_000;
 
 /** `record` is that of this migration, if Nova has written it yet. */
 export function migrationStateOf(
 	vm: Vm,
 	source: string,
 	record: Migration | undefined,
+	now: EpochMs,
 ): MigrationState {
+	const isUndone = !!record && isRolledBack(record) && vm.host === source;
+	// Some releases set `ERROR` after every rollback (see `errorRepairText`), which has harmed no guest.
+	if (isUndone && runsInError(vm)) return 'failed';
 	if (vm.status === 'ERROR') return 'unsafe';
-	if (isMigratingLive(vm)) return record && isOpenRecord(record) ? 'under-way' : 'contradictory';
+	if (isMigratingLive(vm)) {
+		if (!record || hasNotBegun(record) || isUndone) return 'waiting';
+		if (!isOpenRecord(record)) return 'contradictory';
+		return now - (record.updatedAt ?? now) > abandonedAfterMs ? 'waiting' : 'under-way';
+	}
 	if (vm.host !== source) return vm.task ? 'under-way' : 'moved';
 	if (vm.power === 'no-guest') return 'unsafe';
 	return !record || hasMoveFailed(record) ? 'failed' : 'contradictory';
