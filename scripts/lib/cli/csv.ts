@@ -15,11 +15,15 @@ function cellText(cell: CsvCell): string {
 	return `"${shorten(cell, Infinity).replace(formulaStart, "'").replaceAll('"', '""')}"`;
 }
 
+/** Without this mark, Excel reads the file in the local code page, and not as UTF-8. */
+const byteOrderMark = '\uFEFF';
+
 /** The first line has the keys. */
 export const csvText = <Key extends string>(
 	keys: readonly Key[],
 	rows: readonly Readonly<Record<Key, CsvCell>>[],
 ): string =>
-	[keys.join(','), ...rows.map((row) => keys.map((key) => cellText(row[key])).join(','))].join(
-		'\n',
-	);
+	[
+		byteOrderMark + keys.join(','),
+		...rows.map((row) => keys.map((key) => cellText(row[key])).join(',')),
+	].join('\n');

@@ -168,13 +168,15 @@ export function openNovaApi(
 				const next = vms[stoppedVmsPerPage - 1]?.id;
 				return { vms, ...(next && { next }) };
 			}),
-		readLifetimes: (sinceMs) =>
+		readLifetimes: (sinceMs, ofProject) =>
 			read(() =>
 				nova.vms
 					.filter(({ host }) => isListed(host) && !nova.omitsVms)
-					.map(({ id, project = null, createdAt, deletedAt }) => {
+					.filter(({ project }) => ofProject === undefined || project === ofProject)
+					.map(({ id, project = null, createdAt, deletedAt, status, updatedAt }) => {
 						const until = deletedAt === null ? null : msOf(deletedAt);
-						return { id, project, from: msOf(createdAt), until };
+						const idle = status === 'SHUTOFF' && { idleSince: msOf(updatedAt) };
+						return { id, project, from: msOf(createdAt), until, ...idle };
 					})
 					.filter(({ until }) => (until ?? Infinity) >= sinceMs),
 			),

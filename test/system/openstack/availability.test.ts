@@ -58,7 +58,8 @@ test("a project is found by its name, and its VMs' lifetime outlasts a rebuild a
 	async function readBank(...args: string[]): Promise<ProjectHistory> {
 		const argv = ['history', '--by-project', '--project', 'bank', '--json', ...args];
 		const { exitCode, all, stdout } = await runBundle('scripts/hostmonitor', argv, '', env);
-		assert.equal(exitCode, 0, all);
+		// A period from before the first record has no percentage.
+		assert.equal(exitCode, stdout.includes('"no_percentage_because": null') ? 0 : 1, all);
 		return JSON.parse(stdout);
 	}
 	const hour = await readBank('--since', '3h', '--until', '2h');

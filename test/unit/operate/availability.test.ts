@@ -58,13 +58,19 @@ const listing = (names: Record<string, string>, isComplete = true) => ({
 });
 const allNames = listing({ [bank]: 'bank', [shop]: '=shop', [quiet]: 'quiet' });
 const refused = { readProjects: async () => ({ ok: false, error: 'Keystone: 403' }) as const };
-const novaWith = (calls: Partial<Nova>) => ({ nova: calls as Nova });
+const novaWith = (calls: Partial<Nova>) => ({
+	nova: {
+		readLifetimes: async () => ({ ok: true, value: lifetimes }),
+		readVmIds: async () => ({ ok: true, value: [] }),
+		...calls,
+	} as Nova,
+});
 
-function openCloud({ hasIndex = true } = {}) {
+function openCloud({ hasIndex = true, further = [] as typeof records } = {}) {
 	const sandbox = createSandbox(healthyHosts);
 	const index = { ...newIndex([], november(1)), inspected_at: november(22) };
 	if (hasIndex) sandbox.kv.putCas('downtime/', JSON.stringify(index), 0);
-	for (const record of records)
+	for (const record of [...records, ...further])
 		sandbox.kv.putCas(
 			`downtime/${nameOfRecord(record.host, record.at)}`,
 			JSON.stringify(record),
@@ -72,24 +78,25 @@ function openCloud({ hasIndex = true } = {}) {
 		);
 	const contextWith = (changes: Partial<Context>) => ({
 		...operatorOf(sandbox),
-		...novaWith({ readLifetimes: async () => ({ ok: true, value: lifetimes }) }),
+		...novaWith({}),
 		...allNames,
 		...changes,
 	});
-	const stderr: string[] = [];
+	const [stderr, exits]: [string[], number[]] = [[], []];
 	async function history(args: string, changes: Partial<Context> = {}) {
 		const { signal } = new AbortController();
 		const call = { argv: ['history', ...args.split(' ')], env: {}, signal, log: () => {} };
 		const open = async () => contextWith(changes);
-		const { text, error } = await dispatch(
-			call,
-			open,
-			(notes) => void stderr.push(plainText(notes)),
-		);
+		const {
+			text,
+			error,
+			exit = 0,
+		} = await dispatch(call, open, (notes) => void stderr.push(plainText(notes)));
 		if (error) throw error;
+		exits.push(exit);
 		return text;
 	}
-	return { history, contextWith, stderr };
+	return { history, contextWith, stderr, exits };
 }
 
 const oneDay = '--since 2026-11-10 --until 2026-11-10';
@@ -121,18 +128,73 @@ for (const [what, args, changes, why] of [
 		/Nova lists no VM/,
 	],
 	[
+		'a cell is down',
+		oneDay,
+		novaWith({ readVmIds: async () => ({ ok: false, error: 'Nova: 500', status: 500 }) }),
+		/a cell may be down/,
+	],
+	[
+		'Nova has archived a VM that was down',
+		oneDay,
+		novaWith({ readLifetimes: async () => ({ ok: true, value: lifetimes.toSpliced(1, 1) }) }),
+		/no longer lists 1 VM/,
+	],
+	[
 		'the period begins before the records',
 		'--since 2026-10-01',
 		{},
 		/complete only from 2026-11-01T00:00:00Z.*use: --since 2026-11-01T00:00:00Z/s,
 	],
 ] as const)
-	test(`there are minutes but no percentage if ${what}`, async () => {
-		const text = await openCloud().history(`--by-project ${args}`, changes);
+	test(`there are minutes but no percentage, and the exit code is 1, if ${what}`, async () => {
+		const { history, exits } = openCloud();
+		const text = await history(`--by-project ${args}`, changes);
+		for (const format of ['--json', '--csv'])
+			await history(`--by-project ${args} ${format}`, changes);
+		await history(`--by-project ${oneDay}`);
+		assert.deepEqual(exits, [1, 1, 1, 0]);
 		assert.match(text, why);
 		assert.match(text, /^bank .* 12\.0 /m);
 		assert.doesNotMatch(text, /%/);
 	});
+
+test('a VM whose downtime has no known end takes the percentage only from its project and the total', async () => {
+	const { vms, ...record } = recordOf(november(10, 13), 5, {});
+	const further = [{ ...record, vms: vms.map(({ end, ...vm }) => vm) }] as typeof records;
+	const { history, exits } = openCloud({ further });
+	const text = await history(`--by-project ${oneDay}`);
+	assert.deepEqual([text.match(/^\S+(?= .*%$)/gm), exits], [['"=shop"', 'quiet'], [1]]);
+});
+
+test("one project's report reads only that project's VMs", async () => {
+	const asked: unknown[] = [];
+	const readLifetimes: Nova['readLifetimes'] = async (_, project) => {
+		asked.push(project);
+		return { ok: true, value: lifetimes.filter((vm) => vm.project === project) };
+	};
+	const text = await openCloud().history(
+		`--by-project --project bank ${oneDay}`,
+		novaWith({ readLifetimes }),
+	);
+	assert.deepEqual([asked, /95\.0000 %/.test(text)], [[bank], true]);
+});
+
+test('a VM that was stopped for the whole period adds no lifetime, unless an outage has stopped it', async () => {
+	const value = [...lifetimes, { id: 'old', project: bank, from: 0, until: null }].map((vm) => ({
+		...vm,
+		idleSince: november(2),
+	}));
+	const nova = novaWith({ readLifetimes: async () => ({ ok: true, value }) });
+	assert.match(
+		await openCloud().history(`--by-project ${oneDay}`, nova),
+		/^bank +1 .* 95\.0000 %/m,
+	);
+});
+
+test('--since and --until take `now`, and the offset that `date +%FT%T%z` prints', async () => {
+	const args = '--vms --json --since 2026-11-10T01:00:00+0100 --until now';
+	assert.equal(JSON.parse(await openCloud().history(args)).period.since, '2026-11-10T00:00:00Z');
+});
 
 test('the records of a release that has not counted cut-off minutes give no percentage', async () => {
 	const text = await openCloud({ hasIndex: false }).history(`--by-project ${oneDay}`);
@@ -141,7 +203,7 @@ test('the records of a release that has not counted cut-off minutes give no perc
 });
 
 test('--csv begins no formula after a semicolon, at which many spreadsheets split a line', () => {
-	assert.equal(csvText(['name'], [{ name: 'x;=1+1; "@a' }]), `name\n"x;'=1+1; ""'@a"`);
+	assert.equal(csvText(['name'], [{ name: 'x;=1+1; "@a' }]), `\uFEFFname\n"x;'=1+1; ""'@a"`);
 });
 
 test('without --since, the period begins where the records are complete', async () => {
@@ -161,7 +223,7 @@ test('--csv keeps a name from being a formula, and has its notes on stderr', asy
 	assert.deepEqual(
 		(await history(`--by-project --csv --project =shop ${oneDay}`)).split('\n').slice(0, 2),
 		[
-			'project,project_name,vms,affected_vms,outages,down_minutes,cut_off_minutes,uncertain_minutes,planned_minutes,lifetime_minutes,availability_percent,worst_availability_percent,since,until,complete_from',
+			'\uFEFFproject,project_name,vms,affected_vms,outages,down_minutes,cut_off_minutes,uncertain_minutes,planned_minutes,lifetime_minutes,availability_percent,worst_availability_percent,since,until,complete_from',
 			`"${shop}","'=shop",1,1,1,6,0,0,0,600,99,99,"2026-11-10T00:00:00Z","2026-11-10T23:59:59Z","2026-11-01T00:00:00Z"`,
 		],
 	);

@@ -15,8 +15,8 @@ export type ReadNova = <T>(
 	parse: Parse<T>,
 ) => Promise<NovaResult<T>>;
 
-/** A list of one host's VMs that has more pages counts as failed, because it may never end. */
-const maxVmPages = 200;
+/** A list that has more pages counts as failed, because it may never end. The second limit is for all hosts' VMs. */
+export const maxVmPages = { ofHost: 200, ofCloud: 5000 };
 /** For each hypervisor, Nova queries its VMs and its service, so a large page would time out. */
 const hypervisorsPerPage = 100;
 
@@ -29,11 +29,12 @@ export async function readServerPages<Row extends { readonly id: string }>(
 	parsePage: Parse<VmPage<Row>>,
 	filter: Readonly<Record<string, string>>,
 	statuses: readonly string[] = [],
+	maxPages = maxVmPages.ofHost,
 ): Promise<NovaResult<Row[]>> {
 	const vms: Row[] = [];
 	let marker: string | undefined;
 	let isOverlap = false;
-	for (let pages = 0; pages < maxVmPages; pages++) {
+	for (let pages = 0; pages < maxPages; pages++) {
 		const query = new URLSearchParams({ ...filter, all_tenants: '1', ...(marker && { marker }) });
 		for (const status of statuses) query.append('status', status);
 		const page: NovaResult<VmPage<Row>> = await read('/servers/detail', query, parsePage);
@@ -48,7 +49,7 @@ export async function readServerPages<Row extends { readonly id: string }>(
 		if (page.value.next === undefined || further.length === 0) return { ok: true, value: vms };
 		[marker, isOverlap] = [page.value.next, false];
 	}
-	return { ok: false, error: `Nova: a list of VMs has more than ${maxVmPages} pages` };
+	return { ok: false, error: `Nova: a list of VMs has more than ${maxPages} pages` };
 }
 
 /**

@@ -14,16 +14,17 @@ export const downtimeRetentionText = `${downtimeLimits.retentionMs / dayMs} days
 /** Parses an ISO 8601 date, with or without a time. Without a zone it is UTC, like the output. */
 function parseDate(text: string): { at: EpochMs; isDay: boolean } | undefined {
 	const [, date, time, zone = 'Z'] =
-		/^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))? ?(?:(Z|[+-]\d\d:\d\d)|UTC)?$/.exec(
+		/^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))? ?(?:(Z|[+-]\d\d:?\d\d)|UTC)?$/.exec(
 			text.toUpperCase(),
 		) ?? [];
-	const at = Date.parse(`${date}T${time ?? '00:00'}${zone}`);
+	const at = Date.parse(`${date}T${time ?? '00:00'}${zone.replace(/(?<=^[+-]\d\d)(?=\d)/, ':')}`);
 	// Date.parse takes February 30 for a day in March.
 	const isValid = date && !Number.isNaN(at) && timeText(Date.parse(date)).startsWith(date);
 	return isValid ? { at, isDay: time === undefined } : undefined;
 }
 
 function parseTime(text: string, now: EpochMs): ReturnType<typeof parseDate> {
+	if (text.toLowerCase() === 'now') return { at: now, isDay: false };
 	const daysBack = ['today', 'yesterday'].indexOf(text.toLowerCase());
 	if (daysBack >= 0) return { at: (Math.floor(now / dayMs) - daysBack) * dayMs, isDay: true };
 	const agoMs = parseDuration(text.replace(/^-| ago$/g, ''));
@@ -39,7 +40,7 @@ export function parseTimeOption(
 	const time = parseTime(value.trim(), now);
 	if (time) return time.isDay && option === '--until' ? time.at + dayMs - 1 : time.at;
 	throw new UsageError(
-		`${option} ${value}: expected a duration such as 12h or 7d, today, yesterday, or a time such as 2026-11-22 or 2026-11-22T21:30`,
+		`${option} ${value}: expected a duration such as 12h or 7d, now, today, yesterday, or a time such as 2026-11-22 or 2026-11-22T21:30`,
 	);
 }
 
