@@ -22,7 +22,7 @@ export const parseDowntimeIndex = versionedParser(
 	storedAsIs(downtimeIndexShape),
 );
 
-type Lists = Pick<World, 'stored' | 'now'>;
+type Lists = Pick<World, 'stored' | 'settings' | 'now'>;
 
 /** About a megabyte, which even a slow hub sends within the timeout of one request. */
 const maxRecordsPerRequest = 64;

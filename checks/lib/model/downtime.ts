@@ -69,7 +69,9 @@ export const downtimeRecordShape = shape.kvValue({
 	back_at: shape.optional(shape.epochMs),
 	/** When the list was found deleted, or replaced by that of the host's next outage. */
 	closed_at: shape.optional(shape.epochMs),
+	/** It began with a clean shutdown or in a maintenance. The minutes after `planned_until` are not planned. */
 	is_planned: shape.optional(shape.boolean),
+	planned_until: shape.optional(shape.epochMs),
 	/** The host may never have stopped. */
 	is_doubtful: shape.optional(shape.boolean),
 	/** With `is_doubtful`: it was up on one network, and down on one that its VMs need, such as that of their disks. */

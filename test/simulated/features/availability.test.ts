@@ -12,6 +12,7 @@ import { maintenance } from '#cli/operate/overrides/maintenance.ts';
 import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { status } from '#cli/operate/status/command.ts';
 import { vms } from '#cli/operate/vms/list-command.ts';
+import { timersMs } from '#core/model/timers.ts';
 import { afterReboot, startCloud } from './operated-cloud.ts';
 
 const daySeconds = Number(process.env['DAY_SECONDS'] ?? 300);
@@ -100,6 +101,103 @@ test("each project's minutes of a month are within 5 % of the truth", async (t) 
 		}
 	}
 });
+
+type Story = Awaited<ReturnType<typeof startCloud>>;
+const cut = ({ cloud: { networks, time } }: Story, network: string, minutes: number) =>
+	networks.cut('n01', time.seconds, time.seconds + minutes * 60, [network]);
+const agentOf = (name: string) => ({ http_addr: `unix:///run/consul/${name}.sock` });
+const withBond = {
+	networks: {
+		management: agentOf('management'),
+		tenant: { same_as: 'management' },
+		storage: agentOf('storage'),
+	},
+};
+
+/** Each story lasts 30 minutes. The figures are each VM's minutes: down, cut off, and planned. */
+const columns: readonly [
+	string,
+	(story: Story) => unknown,
+	number[],
+	Parameters<typeof startCloud>[0]?,
+][] = [
+	[
+		'a shutdown is planned only until its maintenance ends',
+		async ({ run, cloud }) => {
+			await run(maintenance, 'n01 --for 15m --reason reboot');
+			cloud.machine('n01').shutDown('off');
+		},
+		[15, 0, 15],
+	],
+	[
+		'a maintenance that is renewed in time keeps a shutdown planned',
+		async ({ run, cloud, wait }) => {
+			await run(maintenance, 'n01 --for 15m --reason reboot');
+			cloud.machine('n01').shutDown('off');
+			await wait(600);
+			await run(maintenance, 'n01 --reason reboot');
+		},
+		[0, 0, 30],
+	],
+	[
+		'a shutdown without a maintenance is planned only until it pages',
+		({ cloud }) => cloud.machine('n01').shutDown('off'),
+		[30 - timersMs.vmsDown / 60_000, 0, timersMs.vmsDown / 60_000],
+	],
+	[
+		'a maintenance that is set after the loss of a network does not end the count',
+		async (story) => {
+			cut(story, 'tenant', 25);
+			await story.wait(300);
+			await story.run(maintenance, 'n01 --reason cable');
+		},
+		[0, 25, 0],
+	],
+	[
+		'the loss of a network in a maintenance is planned until that is cleared',
+		async (story) => {
+			await story.run(maintenance, 'n01 --reason cable');
+			cut(story, 'tenant', 25);
+			await story.wait(720);
+			await story.run(maintenance, '--clear n01');
+		},
+		[0, 13, 12],
+	],
+	[
+		'the loss of a bond that carries the tenant network cuts VMs off',
+		(story) => cut(story, 'management', 15),
+		[0, 15, 0],
+		{ otherSettings: withBond },
+	],
+	[
+		'the VMs of a host that is held without its storage are cut off',
+		(story) => cut(story, 'storage', 10),
+		[0, 10, 0],
+		{ fencing: 'verify', features: ['local-disks'] },
+	],
+];
+for (const [rule, cause, expected, variant] of columns)
+	test(rule, async () => {
+		const story = await startCloud(variant);
+		story.cloud.scheduler.publishesReports = true;
+		await story.wait(60);
+		await cause(story);
+		await story.cloud.time.runUntil(60 + 1800);
+		const { total }: ProjectHistory = JSON.parse(
+			(await story.run(history, '--by-project --json')).text,
+		);
+		const {
+			down_seconds: down,
+			uncertain_seconds: uncertain,
+			cut_off_seconds,
+			planned_seconds,
+		} = total;
+		const minutes = [down + uncertain, cut_off_seconds, planned_seconds].map((all) => all / 120);
+		assert.ok(
+			minutes.every((one, i) => Math.abs(one - (expected[i] ?? 0)) < 1),
+			`${minutes}`,
+		);
+	});
 
 test('vms and the status page show the stored name of a project', async () => {
 	const { cloud, own, run, wait } = await afterReboot();

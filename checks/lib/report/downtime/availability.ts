@@ -9,12 +9,21 @@ interface Span {
 	readonly until: EpochMs;
 }
 
-/** Each period is of one kind, so no second counts twice. */
-export function kindOf({ isCutOff, isPlanned, isCertain }: DownPeriod) {
+/** The kind of a period's unplanned time. It has only one, so no second counts twice. */
+function kindOf({ isCutOff, isCertain }: DownPeriod) {
 	if (isCutOff) return 'cut_off';
-	if (isPlanned) return 'planned';
 	return isCertain ? 'down' : 'uncertain';
 }
+
+const plannedPartOf = ({ from, until, plannedUntil }: DownPeriod) => ({
+	from,
+	until: Math.min(until ?? Infinity, plannedUntil),
+});
+
+const unplannedPartOf = ({ from, until, plannedUntil }: DownPeriod) => ({
+	from: Math.max(from, plannedUntil),
+	until,
+});
 
 /** Returns how much of a time that may not have ended lies within the span. */
 const secondsWithin = (span: Span, { from, until }: Pick<DownPeriod, 'from' | 'until'>) =>
@@ -37,7 +46,7 @@ export function availabilityOf(
 	const sum = (times: readonly Pick<DownPeriod, 'from' | 'until'>[]) =>
 		Math.round(times.reduce((seconds, time) => seconds + secondsWithin(span, time), 0));
 	const ofKind = (kind: ReturnType<typeof kindOf>) =>
-		sum(periods.filter((one) => kindOf(one) === kind));
+		sum(periods.filter((one) => kindOf(one) === kind).map(unplannedPartOf));
 	const [down, cutOff, uncertain] = [ofKind('down'), ofKind('cut_off'), ofKind('uncertain')];
 	const existing = lifetimes?.filter((vm) => secondsWithin(span, vm) > 0);
 	const lifetime = existing ? sum(existing) : null;
@@ -49,7 +58,7 @@ export function availabilityOf(
 		down_seconds: down,
 		cut_off_seconds: cutOff,
 		uncertain_seconds: uncertain,
-		planned_seconds: ofKind('planned'),
+		planned_seconds: sum(periods.map(plannedPartOf)),
 		lifetime_seconds: lifetime,
 		availability_percent: percent(down + cutOff),
 		worst_availability_percent: percent(down + cutOff + uncertain),

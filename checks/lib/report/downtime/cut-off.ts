@@ -4,14 +4,17 @@
  */
 
 import type { EpochMs } from '#core/base/time.ts';
+import { isEvacuated } from '#core/decide/host/out-of-service.ts';
 import type { Plan } from '#core/decide/plan.ts';
-import { hasArrived } from '#core/model/migration.ts';
-import { isManagementName } from '#core/model/names.ts';
+import { hasArrived, hasMoveFailed } from '#core/model/migration.ts';
 import type { Migration, Vm } from '#core/model/openstack.ts';
 import { isRedundantPath } from '#core/model/storage-paths.ts';
 import { wasRunning } from '#core/model/vm-condition.ts';
 import type { DowntimeEnd, DowntimeRecord, DowntimeRecords } from '../../model/downtime.ts';
-import { isInService, minLossSeconds } from '../findings/hosts/lost-networks.ts';
+import { networkWithoutVms } from '../../model/networks.ts';
+import { isEmptyInMaintenance } from '../answers/outage.ts';
+import { minLossSeconds } from '../findings/hosts/lost-networks.ts';
+import { type PlannedWork, plannedEndOf } from './planned.ts';
 import { nameOfCutOffRecord } from './record-names.ts';
 
 const listingIntervalMs = 300_000;
@@ -19,15 +22,20 @@ const listingIntervalMs = 300_000;
 /** Counts the intervals in each of which the VMs of a cut-off host are listed once. */
 export const listingRoundOf = (at: EpochMs): number => Math.floor(at / listingIntervalMs);
 
-export type CutOffHosts = ReadonlyMap<string, { since: EpochMs; networks: string[] }>;
+export type CutOffHosts = ReadonlyMap<
+	string,
+	{ since: EpochMs; networks: string[]; isPlanned: boolean }
+>;
 
-/** Returns the hosts in service that have lacked such a network for longer than a boot takes. */
+/** Returns the hosts with VMs that have lacked such a network for longer than a boot takes. */
 export function cutOffHostsOf(plan: Plan): CutOffHosts {
 	const { now, uptime, settings, snapshots } = plan.world;
-	const found = [...plan.hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
+	const found = [...plan.hosts.values()].flatMap((facts) => {
+		const { host, vector, verdict, incident, maintenance } = facts;
 		// A failed host has its own record, also while it boots and its verdict is open.
 		const hasFailed = verdict === 'recovery' || plan.view.hosts.get(host)?.status.kind === 'failed';
-		if (hasFailed || incident || !isInService(host, plan)) return [];
+		const isEmpty = isEvacuated(host, plan.world.stored) || isEmptyInMaintenance(facts, plan.world);
+		if (hasFailed || incident || isEmpty) return [];
 		// The view keeps the time of a loss while its network cannot be read. An agent that has left, as
 		// for a reboot, shows no lost link.
 		const losses = Object.entries(plan.view.hosts.get(host)?.runsWithout ?? {}).filter(
@@ -39,18 +47,23 @@ export function cutOffHostsOf(plan: Plan): CutOffHosts {
 		const harmful = losses.filter(
 			([network, since]) =>
 				uptime - since >= minLossSeconds &&
-				!isManagementName(network) &&
+				network !== networkWithoutVms(settings) &&
 				!isRedundantPath(network, lost, settings.storagePaths),
 		);
 		if (harmful.length === 0) return [];
 		const since = Math.round(now - (uptime - Math.min(...harmful.map(([, at]) => at))) * 1000);
-		return [[host, { since, networks: harmful.map(([network]) => network) }] as const];
+		const isPlanned = !!maintenance && !('said' in maintenance && maintenance.said.at > since);
+		return [[host, { since, networks: harmful.map(([network]) => network), isPlanned }] as const];
 	});
 	return new Map(found);
 }
 
 /** Returns the records that begin, go on or end now, by their names. */
-export function currentCutOffRecords(records: DowntimeRecords, hosts: CutOffHosts, now: EpochMs) {
+export function currentCutOffRecords(
+	records: DowntimeRecords,
+	hosts: CutOffHosts,
+	world: PlannedWork,
+) {
 	const current = new Map<string, DowntimeRecord>();
 	const [open, lastEnds] = [new Set<string>(), new Map<string, EpochMs>()];
 	for (const [name, record] of records) {
@@ -59,14 +72,20 @@ export function currentCutOffRecords(records: DowntimeRecords, hosts: CutOffHost
 		if (endedAt !== undefined) lastEnds.set(host, Math.max(endedAt, lastEnds.get(host) ?? 0));
 		else if (cut_off) {
 			open.add(host);
-			current.set(name, hosts.has(host) ? record : { ...record, closed_at: now });
+			const { planned_until, ...rest } = record;
+			const planned = record.is_planned && plannedEndOf(record, record, world);
+			current.set(name, { ...rest, ...planned, ...(!hosts.has(host) && { closed_at: world.now }) });
 		}
 	}
-	for (const [host, { since, networks }] of hosts) {
+	for (const [host, { since, networks, isPlanned }] of hosts) {
 		if (open.has(host)) continue;
-		// No minute counts twice if a reboot, a maintenance or another controller has ended a record of the same loss.
+		// No minute counts twice if a reboot or another controller has ended a record of the same loss.
 		const at = Math.max(since, lastEnds.get(host) ?? 0);
-		const flags = { is_doubtful: true, is_incomplete: true };
+		const planned = isPlanned && {
+			is_planned: true,
+			...plannedEndOf({ host, at }, undefined, world),
+		};
+		const flags = { is_doubtful: true, is_incomplete: true, ...planned };
 		const record = { version: 1, host, at, cut_off: { networks }, ...flags, vms: [] } as const;
 		current.set(nameOfCutOffRecord(host, at), record);
 	}
@@ -104,7 +123,10 @@ export function withListing(
 			return wasRunning(vm)
 				? undefined
 				: { state: 'stopped-by-owner', at: inInterval(vm.updatedAt) };
-		if (!move?.to) return { state: 'deleted', at: now };
+		// Nova stores a VM's new host before it ends the record.
+		const newest = moves.find((one) => one.vm === id);
+		const isLeaving = newest?.from === host && !hasArrived(newest) && !hasMoveFailed(newest);
+		if (!move?.to) return isLeaving ? undefined : { state: 'deleted', at: now };
 		return { state: 'running', at: inInterval(move.updatedAt), on: move.to };
 	};
 	const known = record.vms.map((vm) => {

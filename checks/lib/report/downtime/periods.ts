@@ -18,7 +18,8 @@ export interface DownPeriod {
 	readonly on: string | null;
 	/** False if the host may only have been cut off, so that the VM ran all the time. */
 	readonly isCertain: boolean;
-	readonly isPlanned: boolean;
+	/** The time from `from` until this one was planned. */
+	readonly plannedUntil: EpochMs;
 	/** The VM ran, but its host lacked a network. */
 	readonly isCutOff?: true;
 }
@@ -33,9 +34,16 @@ const minBootMs = 20_000;
 export const isMomentary = ({ at, back_at = Infinity }: DowntimeRecord): boolean =>
 	back_at - at < minBootMs;
 
+const plannedUntilOf = ({ at, is_planned, planned_until = Infinity }: DowntimeRecord): EpochMs =>
+	is_planned ? planned_until : at;
+
+/** Whether all of the period so far was planned. */
+export const isPlanned = ({ from, until, plannedUntil }: DownPeriod, now: EpochMs): boolean =>
+	plannedUntil > from && plannedUntil >= (until ?? now);
+
 /** Returns the periods of one outage. A VM that shows no stop is left out if its host cannot have stopped. */
 export function periodsOf(record: DowntimeRecord): DownPeriod[] {
-	const { host, at, back_at, closed_at = null, is_doubtful, is_planned = false } = record;
+	const { host, at, back_at, closed_at = null, is_doubtful } = record;
 	// A host that is held, or in its grace period, may be behind a failed switch, and still run its VMs.
 	const isGivenUp = back_at === undefined && (!!record.is_reported || closed_at !== null);
 	return record.vms.flatMap((vm): DownPeriod[] => {
@@ -53,7 +61,7 @@ export function periodsOf(record: DowntimeRecord): DownPeriod[] {
 				state: end?.state ?? (closed_at === null ? 'down' : 'unknown'),
 				on: end?.state === 'running' ? (end.on ?? host) : null,
 				isCertain: has_stopped || (!end && isGivenUp),
-				isPlanned: is_planned,
+				plannedUntil: plannedUntilOf(record),
 			},
 		];
 	});
@@ -66,13 +74,15 @@ export const mayHaveStoppedVms = (record: DowntimeRecord): boolean =>
 /** Returns one period for two that overlap. It ends as the second does, unless only the first has a known end. */
 function joined(first: DownPeriod, second: DownPeriod, ofSecond: DowntimeRecord): DownPeriod {
 	const isFirstLater = first.vm.end && (first.until ?? 0) > (second.until ?? Infinity);
+	// A failure ends the planned time, and a moment's loss in Consul does not.
+	const ofBoth = isMomentary(ofSecond) && !ofSecond.is_planned ? first : second;
 	return {
 		...(isFirstLater ? first : second),
 		host: first.host,
 		from: first.from,
 		outage: first.outage,
 		isCertain: first.isCertain || second.isCertain,
-		isPlanned: first.isPlanned && (second.isPlanned || isMomentary(ofSecond)),
+		plannedUntil: first.plannedUntil <= ofSecond.at ? first.plannedUntil : ofBoth.plannedUntil,
 	};
 }
 
@@ -113,7 +123,7 @@ export function cutOffPeriodsOf(record: DowntimeRecord): DownPeriod[] {
 				...{ vm, host, outage: record, from: vm.down_at ?? at, until: end?.at ?? endedAt ?? null },
 				state: end?.state ?? (endedAt === undefined ? 'down' : 'running'),
 				on: end?.on ?? null,
-				...{ isCertain: true, isPlanned: false, isCutOff: true },
+				...{ isCertain: true, plannedUntil: plannedUntilOf(record), isCutOff: true },
 			};
 		});
 }

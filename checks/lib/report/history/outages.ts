@@ -146,7 +146,7 @@ function outageOfDowntime(downtime: DowntimeRecord, { now }: Records): Outage {
 		outcome: is_reported ? 'reported' : 'unreported',
 		networks: null,
 		held: {},
-		is_planned,
+		is_planned: is_planned && (downtime.planned_until ?? Infinity) >= (endedAt ?? now),
 		powered_off: false,
 		notification: null,
 		vms: null,

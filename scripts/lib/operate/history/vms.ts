@@ -3,7 +3,7 @@
 import type { Actor, DowntimeEnd, DowntimeRecord } from '#checks/model/downtime.ts';
 import { type ProjectNames, projectNamerOf } from '#checks/model/project-names.ts';
 import { actorFinderOf } from '#checks/report/downtime/actors.ts';
-import type { DownPeriod } from '#checks/report/downtime/periods.ts';
+import { type DownPeriod, isPlanned } from '#checks/report/downtime/periods.ts';
 import type { Outage } from '#checks/report/history/outages.ts';
 import { countText, timeText } from '#core/messages/text.ts';
 import { csvText } from '../../cli/csv.ts';
@@ -27,7 +27,7 @@ function describePeriod(
 	actorOf: (end: DowntimeEnd) => Actor,
 ) {
 	const { since, until: selectedUntil } = coverage;
-	const { vm, host, from, until, state, on, isCertain, isPlanned } = period;
+	const { vm, host, from, until, state, on, isCertain } = period;
 	const seconds = (start: number, end: number) => Math.max(0, Math.round((end - start) / 1000));
 	return {
 		id: vm.id,
@@ -45,7 +45,7 @@ function describePeriod(
 		by: vm.end ? actorOf(vm.end) : null,
 		user: vm.end?.user ?? null,
 		is_certain: isCertain,
-		is_planned: isPlanned,
+		is_planned: isPlanned(period, now),
 		/** It ran, but its host lacked a network. Such a period counts in `cut_off`, and not in `total`. */
 		...(period.isCutOff && { is_cut_off: true }),
 		...(vm.may_have_lost_disk && { may_have_lost_disk: true }),

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { DowntimeRecord } from '#checks/model/downtime.ts';
-import { downPeriodsIn } from '#checks/report/downtime/periods.ts';
+import { downPeriodsIn, isPlanned } from '#checks/report/downtime/periods.ts';
 import { outagesIn } from '#checks/report/history/outages.ts';
 import { worldOf } from '#test/support/memory/world.ts';
 
@@ -33,10 +33,10 @@ test("Consul's loss of hosts for a moment is no outage, and leaves planned downt
 		recordOf('n2', 800, 804),
 	];
 	assert.equal(outagesIn(world, records).length, 1);
-	const periods = downPeriodsIn(records).map(({ host, isPlanned, state }) => [
-		host,
-		isPlanned,
-		state,
+	const periods = downPeriodsIn(records).map((one) => [
+		one.host,
+		isPlanned(one, at(5000)),
+		one.state,
 	]);
 	assert.deepEqual(periods, [['n1', true, 'down']]);
 });
