@@ -96,6 +96,7 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			'maintenance-vms',
 			(_, host) => evaluateHost(host, world).maintenance !== null,
 		),
+		...outdatedOfKind('drains', (_, host) => !stored.annotations.forgotten[host]),
 		// An operator's declaration that the host is off. The command writes it just before its
 		// `recover` override, so a new one is kept even without that override.
 		...outdatedOfKind(

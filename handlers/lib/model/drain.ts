@@ -6,7 +6,7 @@ const reasonPrefix = 'hostmonitor drain: ';
 /** Nova refuses a longer `disabled_reason`. */
 const maxReasonLength = 255;
 
-/** Returns the reason with which `drain` disables a compute service. That reason is all that `drain` stores. */
+/** Returns the reason with which `drain` disables a compute service. */
 export const drainReasonOf = (user: string, why: string): string =>
 	[...`${reasonPrefix}${user}: ${why}`].slice(0, maxReasonLength).join('');
 

@@ -41,6 +41,17 @@ async function withVmsOfCutOffHosts<W extends World>(
 	return { ...world, services, vms: new Map([...lists.flat(), ...(world.vms ?? [])]) };
 }
 
+/** A cycle lists Nova's services only once a host has failed, but they also show a host that is left disabled. */
+async function withServicesAfterDrain<W extends World>(
+	world: W,
+	{ nova }: OperatorContext,
+): Promise<W> {
+	const drains = Object.values(world.stored.annotations.drains);
+	if (!nova || world.services || drains.every(({ value }) => value.ended_at)) return world;
+	const services = await readServices(nova, world);
+	return services.ok ? { ...world, services } : world;
+}
+
 /**
  * Observes the world, and collects the findings that the plan does not contain: about Masakari,
  * Nova's hosts and the controllers' checks.
@@ -65,7 +76,9 @@ export async function observeWithFindings(operator: OperatorContext) {
 		...partialBmcFindings(world),
 	];
 	return {
-		world: inModeOfCloud(await withVmsOfCutOffHosts(world, operator)),
+		world: inModeOfCloud(
+			await withVmsOfCutOffHosts(await withServicesAfterDrain(world, operator), operator),
+		),
 		checks,
 		findings: [...findings, ...ofChecks],
 	};

@@ -238,6 +238,7 @@ export function storedOf(contents: KvContents = {}): Stored {
 			evacuated: {},
 			'old-copies': {},
 			'maintenance-vms': {},
+			drains: {},
 			outages: {},
 			'service-names': {},
 			'vm-sweep': {},

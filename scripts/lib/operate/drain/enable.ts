@@ -1,33 +1,86 @@
 /** The end of a drain: `maintenance --clear` enables the hosts that `drain` has disabled in Nova. */
 
 import { HostmonitorError } from '#core/base/errors.ts';
+import type { DrainRecord } from '#core/model/annotations.ts';
+import { hasNovaEverAnswered, type Stored } from '#core/model/world.ts';
+import type { Call } from '../../cli/command.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
-import { isDisabledByDrain, whyStaysDisabled } from './decide/obstacles.ts';
+import {
+	type ComputeHosts,
+	isDisabledByDrain,
+	whyNotBack,
+	whyStaysDisabled,
+} from './decide/obstacles.ts';
+import { noteDrainIsOver } from './drain-record.ts';
+import { askNova, patiently, readHostsPatiently, type Waiter } from './patience.ts';
 import { readComputeHosts } from './read-hosts.ts';
 
-/** The monitor's own credentials may enable a service. A host that anybody else has disabled stays so. */
+/** `return` waits as long. */
+export const bootWaitSeconds = 600;
+
+/** The monitor's own credentials may enable a service. Returns null in a cloud whose Nova we have never read. */
+export function openEnabler(call: Call, operator: OperatorContext, stored: Stored): Waiter | null {
+	const nova = operator.patientNova ?? operator.nova;
+	const mayBeDrained =
+		hasNovaEverAnswered(stored) || Object.keys(stored.annotations.drains).length > 0;
+	return nova && mayBeDrained ? { call, operator, nova } : null;
+}
+
+const isUnfinished = (drain: DrainRecord | undefined): drain is DrainRecord =>
+	drain !== undefined && drain.ended_at === undefined;
+
+function expectedError(error: unknown): HostmonitorError {
+	if (error instanceof HostmonitorError) return error;
+	throw error;
+}
+
+/**
+ * Waits for those of the hosts that `drain` has disabled, and that may be booting. Their maintenance protects
+ * them meanwhile. The others are not awaited, so that `--clear` releases a failed host at once.
+ */
+export async function awaitDrainedHosts(hosts: readonly string[], waiter: Waiter, stored: Stored) {
+	const drained = hosts.filter((host) => isUnfinished(stored.annotations.drains[host]?.value));
+	if (drained.length === 0) return;
+	const whyAgain = ({ byHost }: ComputeHosts) =>
+		drained.flatMap((name) => {
+			const host = byHost.get(name);
+			const why = host && isDisabledByDrain(host.service) && whyNotBack(host);
+			return why ? `${name} ${why}` : [];
+		})[0] ?? null;
+	const read = () => readComputeHosts(waiter.operator, waiter.nova);
+	await patiently(waiter, read, whyAgain, bootWaitSeconds).catch(expectedError);
+	waiter.call.signal.throwIfAborted();
+}
+
+/** A host that anybody else has disabled stays so. */
 export async function enableDrainedHosts(
 	hosts: readonly string[],
-	operator: OperatorContext,
+	waiter: Waiter,
 	{ isDryRun }: { readonly isDryRun: boolean },
 ): Promise<{ readonly lines: string[]; readonly isComplete: boolean }> {
-	const nova = operator.patientNova ?? operator.nova;
+	const all = await readHostsPatiently(waiter).catch(expectedError);
+	if (all instanceof HostmonitorError) {
+		const line = `A host that was drained stays disabled: ${all.message}. Once that is mended, run this command again.`;
+		return { lines: [line], isComplete: false };
+	}
 	const lines: string[] = [];
-	if (!nova) return { lines, isComplete: true };
-	const all = await readComputeHosts(operator, nova).catch((error: unknown) => {
-		if (error instanceof HostmonitorError) return error;
-		throw error;
-	});
-	// The maintenance has ended, and most maintenances have not begun with a drain.
-	if (all instanceof HostmonitorError)
-		return { lines: [`A host that was drained stays disabled: ${all.message}`], isComplete: true };
 	let isComplete = true;
-	for (const [name, host] of all.byHost) {
-		if (!hosts.includes(name) || !isDisabledByDrain(host.service)) continue;
-		const obstacle = whyStaysDisabled(host);
-		const answer = obstacle || isDryRun ? null : await nova.enable(host.service);
-		const why = obstacle ?? (answer?.ok === false ? answer.error : null);
-		lines.push(why ? `${name} stays disabled in Nova: ${why}` : `Enabled in Nova: ${name}.`);
+	for (const name of hosts) {
+		const [host, drain] = [all.byHost.get(name), all.world.stored.annotations.drains[name]?.value];
+		const isOpen = isUnfinished(drain);
+		const isDisabled = host ? isDisabledByDrain(host.service) : isOpen;
+		// Nova leaves out the hosts of a cell that is down.
+		let why = isDisabled ? (host ? whyStaysDisabled(host) : 'Nova does not list it.') : null;
+		if (host && !whyStaysDisabled(host) && !isDryRun) {
+			const enable = async () => {
+				if (isOpen) await noteDrainIsOver(name, host.service.host, drain, waiter);
+				if (isDisabled) await askNova(waiter, (nova) => nova.enable(host.service));
+				return null;
+			};
+			why = await enable().catch((error: unknown) => expectedError(error).message);
+		}
+		if (why || isDisabled)
+			lines.push(why ? `${name} stays disabled in Nova: ${why}` : `Enabled in Nova: ${name}.`);
 		isComplete &&= !why;
 	}
 	return { lines, isComplete };

@@ -1,6 +1,8 @@
 /** `--move-back`: migrates to a host the VMs that have left it when it was last drained or evacuated. */
 
+import type { EpochMs } from '#core/base/time.ts';
 import { countText } from '#core/messages/text.ts';
+import type { DrainRecord } from '#core/model/annotations.ts';
 import type { Vm } from '#core/model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import type { Result } from '../../cli/command.ts';
@@ -26,7 +28,7 @@ import { askNova, readHostsPatiently } from './patience.ts';
 
 export const moveBackOption = {
 	help: [
-		'then live-migrate back the VMs that left when the host was last drained or evacuated,',
+		'then live-migrate back the VMs that the last drain or evacuation of the host has moved,',
 		'unless anybody has moved them since, or they are back on the host from which they had',
 		'come. This needs the credentials of an OpenStack administrator',
 	],
@@ -39,11 +41,14 @@ export const moveBackOption = {
 const [traitSeconds, retryMs] = [75, 15_000];
 
 /** Returns the former VMs of the host with this name in Nova that are not back yet. */
-async function readFormerVms(name: string, migrator: Migrator) {
-	const departures = lastDeparturesFrom(
-		name,
-		await askNova(migrator, (nova) => nova.readMigrations({ host: name })),
-	);
+async function readFormerVms(
+	name: string,
+	drain: DrainRecord | undefined,
+	since: EpochMs,
+	migrator: Migrator,
+) {
+	const ofHost = await askNova(migrator, (nova) => nova.readMigrations({ host: name }));
+	const departures = lastDeparturesFrom(name, ofHost, drain, since);
 	const [due, movedSince, atOrigin]: [Vm[], Vm[], Vm[]] = [[], [], []];
 	await mapWithLimit(departures, maxParallelRequests, async (departure) => {
 		const vm = await askNova(migrator, (nova) => nova.readVm(departure.vm));
@@ -57,11 +62,18 @@ async function readFormerVms(name: string, migrator: Migrator) {
 	return { due: smallestFirst(due), movedSince, atOrigin };
 }
 
-/** Moves one VM of a host at a time. A VM that cannot be moved holds no other. `before` is the command's result so far. */
+/**
+ * Moves one VM of a host at a time. A VM that cannot be moved holds no other. `before` is the command's result so far.
+ * A drain or an evacuation that has ended before `since` is not the one that the operator means.
+ */
 export async function moveBack(
 	hosts: readonly string[],
 	migrator: Migrator,
-	{ isDryRun, before }: { readonly isDryRun: boolean; readonly before: Result },
+	{
+		isDryRun,
+		before,
+		since = 0,
+	}: { readonly isDryRun: boolean; readonly before: Result; readonly since?: EpochMs },
 ): Promise<Result> {
 	const { operator, call } = migrator;
 	const { clock } = operator;
@@ -89,7 +101,8 @@ export async function moveBack(
 			count.unfitHosts++;
 			return print(`No VM is moved back: ${unfit}`);
 		}
-		const { due, movedSince, atOrigin } = await readFormerVms(to, migrator);
+		const drain = all.world.stored.annotations.drains[host]?.value;
+		const { due, movedSince, atOrigin } = await readFormerVms(to, drain, since, migrator);
 		count.due += due.length;
 		for (const vm of movedSince) print(`${host}: ${vmText(vm)} stays: it has been moved since`);
 		for (const vm of atOrigin)

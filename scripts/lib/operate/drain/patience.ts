@@ -63,7 +63,7 @@ export async function askNova<T>(
 }
 
 /** Once a Consul server is back, it shows healthy hosts as down until their agents have joined it again. */
-const rejoinSeconds = 60;
+const rejoinSeconds = 120;
 
 /**
  * Reads the hosts. A network that cannot be read would make every host look unfit, and so may the moments after
@@ -89,5 +89,5 @@ export async function readHostsPatiently(
 		attempts > 1 && byHost.values().some(({ missing }) => missing.length > 0);
 	const whyAgain = (all: ComputeHosts) =>
 		obstacleIn ? obstacleIn(all) : isRejoining(all) ? 'hosts may be joining Consul again' : null;
-	return await patiently(waiter, readAll, whyAgain, rejoinSeconds);
+	return await patiently(waiter, readAll, whyAgain, obstacleIn ? patienceSeconds : rejoinSeconds);
 }

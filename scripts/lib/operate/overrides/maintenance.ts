@@ -7,7 +7,7 @@ import type { HostOverride, Override } from '#core/model/kv.ts';
 import { valueWith } from '#core/model/maintenances.ts';
 import { hostsInKv, isInForce, isSameJson, type Stored } from '#core/model/world.ts';
 import { parseHostOverride } from '#core/schema/kv/stored.ts';
-import { type Call, defineCommand, type Result } from '../../cli/command.ts';
+import { type Call, defineCommand, type Result, slowDeadlineSeconds } from '../../cli/command.ts';
 import { requireConsent } from '../../cli/consent.ts';
 import { knownHosts, resolveHosts } from '../../cli/host-arguments.ts';
 import {
@@ -37,7 +37,12 @@ import {
 } from '../../cli/override-arguments.ts';
 import { untilText } from '../../cli/tables.ts';
 import { remainingCapacityLines } from '../capacity.ts';
-import { enableDrainedHosts } from '../drain/enable.ts';
+import {
+	awaitDrainedHosts,
+	bootWaitSeconds,
+	enableDrainedHosts,
+	openEnabler,
+} from '../drain/enable.ts';
 import { migrationDeadlineSeconds, openMigrator } from '../drain/migrate.ts';
 import { moveBack, moveBackOption } from '../drain/move-back.ts';
 import { outageLines, remainingOutageLines } from './effects.ts';
@@ -72,6 +77,9 @@ async function askToEnd(toEnd: MaintenancesByHost, call: Call): Promise<void> {
 	});
 }
 
+/** `--move-back` can be added in a later run. After this time, a `--clear` is taken to end other work. */
+const moveBackWindowMs = 7 * 86_400_000;
+
 /**
  * Ends the operator's own maintenance of each host. If a host has only those of colleagues, they are
  * what the operator means, and that needs a confirmation. `--yes` ends all.
@@ -95,6 +103,10 @@ async function clearMaintenance(
 	}
 	const needsConsent = meant.size > 0 && !values.yes;
 	if (needsConsent && !values['dry-run']) await askToEnd(meant, call);
+
+	const isDryRun = !!values['dry-run'];
+	const enabler = openEnabler(call, operator, stored);
+	if (enabler && !isDryRun) await awaitDrainedHosts(hosts, enabler, stored);
 
 	const cleared = new Set<string>();
 	const [ended, kept] = [new Map<string, Override[]>(), new Map<string, Override[]>()];
@@ -127,8 +139,9 @@ async function clearMaintenance(
 		},
 	);
 	const hasKept = keptLines().length > 0;
-	const isDryRun = !!values['dry-run'];
-	const enabled = await enableDrainedHosts(hosts, operator, { isDryRun });
+	const enabled = enabler
+		? await enableDrainedHosts(hosts, enabler, { isDryRun })
+		: { lines: [], isComplete: true };
 	const lines = [
 		...(cleared.size > 0 ? [`No longer in maintenance: ${nameListText([...cleared])}.`] : []),
 		...(cleared.size > 0 || hasKept ? [] : [`Not in maintenance: ${nameListText(hosts)}.`]),
@@ -141,7 +154,8 @@ async function clearMaintenance(
 		...enabled.lines,
 	];
 	const result: Result = { output: lines, ...(!enabled.isComplete && { exit: 1 }) };
-	return migrator ? moveBack(hosts, migrator, { isDryRun, before: result }) : result;
+	const since = operator.clock.now() - moveBackWindowMs;
+	return migrator ? moveBack(hosts, migrator, { isDryRun, before: result, since }) : result;
 }
 
 const maintenanceOptions = {
@@ -153,7 +167,8 @@ const maintenanceOptions = {
 	force: { help: 'accept a host that Consul does not list yet' },
 	clear: {
 		help: [
-			'end the maintenance, and enable a host that `drain` has disabled in Nova. It is no',
+			'end the maintenance, and enable a host that `drain` has disabled in Nova. It waits up to',
+			`${bootWaitSeconds / 60} minutes for such a host to boot, and exits with 1 if the host stays disabled. It is no`,
 			'error if there is no maintenance',
 		],
 	},
@@ -254,7 +269,12 @@ export const maintenance = defineCommand({
 		[operands, reason, `[${duration}]`, `[${force}]`, `[${yes}]`, `[${dryRun}]`],
 		[clear, operands, `[${back}]`, `[${yes}]`, `[${dryRun}]`],
 	],
-	deadlineSeconds: (values) => (values['move-back'] ? migrationDeadlineSeconds : undefined),
+	deadlineSeconds: (values) =>
+		values['move-back']
+			? migrationDeadlineSeconds
+			: values.clear
+				? slowDeadlineSeconds + bootWaitSeconds
+				: undefined,
 	isAudited: true,
 	help: [
 		[

@@ -1,6 +1,7 @@
 /** Decides by Nova's VMs and records which VMs are migrated, and what has become of a migration. */
 
 import type { EpochMs } from '#core/base/time.ts';
+import type { DrainRecord } from '#core/model/annotations.ts';
 import { hasArrived, hasMoveFailed, hasNotBegun, isRolledBack } from '#core/model/migration.ts';
 import type { Migration, Vm } from '#core/model/openstack.ts';
 import { runsInError } from '#core/model/vm-condition.ts';
@@ -65,25 +66,42 @@ export function migrationStateOf(
 	return !record || hasMoveFailed(record) ? 'failed' : 'contradictory';
 }
 
-/** A drain may be repeated on the next day, and a VM that Masakari has left may be evacuated as late. */
-const maxGapMs = 24 * 3_600_000;
+/**
+ * Returns the evacuations of the host's last outage. Its nova-compute completes their records when it starts
+ * again, so a record that was completed before the newest one began is of an earlier outage.
+ */
+function ofLastOutage(evacuations: readonly Migration[]): Migration[] {
+	const beganAt = evacuations[0]?.createdAt ?? 0;
+	return evacuations.filter(
+		({ status, updatedAt = 0 }) => status === 'done' || updatedAt >= beganAt,
+	);
+}
 
 /**
- * Returns the records by which the host was last emptied, the newest of each VM. A VM that left it long
- * before was moved for another reason. `records` are the host's, newest first.
+ * Returns the records by which the host's last drain or evacuation has moved its VMs, unless that has ended before
+ * `since`. A drain that a failure has interrupted counts along with the evacuation. `records` are the host's, newest first.
  */
-export function lastDeparturesFrom(host: string, records: readonly Migration[]): Migration[] {
+export function lastDeparturesFrom(
+	host: string,
+	records: readonly Migration[],
+	drain: DrainRecord | undefined,
+	since: EpochMs,
+): Migration[] {
+	const { after_record = 0, last_record = Infinity, ended_at } = drain ?? {};
+	// The source may never complete the record of a VM that has moved.
 	const departures = records.filter(
-		(one) =>
-			one.from === host &&
-			hasSucceeded(one) &&
-			(one.type === 'live-migration' || one.type === 'evacuation'),
+		(one) => one.from === host && one.id > after_record && !hasMoveFailed(one),
 	);
-	const gapAt = departures.findIndex(
-		({ createdAt = 0 }, i) => (departures[i - 1]?.createdAt ?? createdAt) - createdAt > maxGapMs,
-	);
-	const last = gapAt < 0 ? departures : departures.slice(0, gapAt);
-	return [...new Map(last.toReversed().map((one) => [one.vm, one])).values()];
+	const evacuations = departures.filter((one) => one.type === 'evacuation' && hasArrived(one));
+	const [evacuated, [newest]] = [ofLastOutage(evacuations), evacuations];
+	if ((newest ? (newest.updatedAt ?? 0) : (ended_at ?? Infinity)) < since) return [];
+	const isInterrupted = ended_at === undefined && evacuated.length === evacuations.length;
+	const lastId = Math.min(last_record, newest?.id ?? Infinity);
+	const drained =
+		drain && (!newest || isInterrupted)
+			? departures.filter(({ type, id }) => type === 'live-migration' && id <= lastId)
+			: [];
+	return [...new Map([...evacuated, ...drained].toReversed().map((one) => [one.vm, one])).values()];
 }
 
 /** Whether anybody has moved the VM after this departure. `records` are the VM's. */

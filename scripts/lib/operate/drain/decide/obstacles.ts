@@ -101,14 +101,23 @@ export function destinationObstacleOf(name: string, hosts: ComputeHosts): string
 export const isDisabledByDrain = ({ isEnabled, disabledReason }: ComputeService): boolean =>
 	!isEnabled && isDrainReason(disabledReason);
 
+const hasFailedSinceDrain = ({ report, service }: ComputeHost): boolean =>
+	!!report.facts.incident || service.isForcedDown || report.stage === 'back, but out of service';
+
+/** Returns what a host that may be booting still lacks, as the rest of a sentence about it, or null. */
+export function whyNotBack(host: ComputeHost): string | null {
+	if (hasFailedSinceDrain(host)) return null;
+	const lost = lostNetworksOf(host);
+	if (lost.length > 0) return `has no usable link to ${networksText(lost)}`;
+	return host.service.isUp ? null : 'is down in Nova';
+}
+
 /** Returns why a host that `drain` has disabled must stay so, or null if it may get VMs again. */
 export function whyStaysDisabled(host: ComputeHost): string | null {
-	const { facts, stage } = host.report;
+	const { facts } = host.report;
 	if (facts.maintenance) return 'it is still in maintenance.';
-	if (facts.incident || host.service.isForcedDown || stage === 'back, but out of service')
+	if (hasFailedSinceDrain(host))
 		return `it has failed meanwhile. Once it is repaired, run: ${fixes.return(facts)}`;
-	const lost = lostNetworksOf(host);
-	return lost.length > 0
-		? `it has no usable link to ${networksText(lost)}. Once it has, run: ${fixes.clearMaintenance(facts)}`
-		: null;
+	const why = whyNotBack(host);
+	return why && `it ${why}. Once that is mended, run: ${fixes.clearMaintenance(facts)}`;
 }
