@@ -2,8 +2,11 @@
 
 import type { EpochMs } from '../base/time.ts';
 import { backendOf, cinderPoolsKey, type PoolsDoubt } from './cinder.ts';
+import type { Cause } from './hold.ts';
+import { mayBeOneHost } from './names.ts';
+import { needsPools } from './settings.ts';
 import { timersMs } from './timers.ts';
-import type { World } from './world.ts';
+import type { HostFacts, World } from './world.ts';
 
 export const ageOfPoolList = (listedAt: EpochMs | undefined, now: EpochMs): number =>
 	Math.abs(now - (listedAt ?? -Infinity));
@@ -43,3 +46,27 @@ export function poolsDoubt(
 /** Whether Cinder has ever listed a pool. Until then, no host is known to serve volumes. */
 export const werePoolsListed = ({ annotations }: World['stored']): boolean =>
 	annotations.pools[cinderPoolsKey]?.value.listed_at !== undefined;
+
+/**
+ * The cause of the gate `disks` for a host that serves volumes, or that has the service of a backend of unknown
+ * kind. While Cinder has shown no backend, it holds no host.
+ */
+export function servedVolumesHold(
+	{ host }: Pick<HostFacts, 'host'>,
+	{ settings, stored, masakari }: World,
+): Cause | null {
+	const record = stored.annotations.pools[cinderPoolsKey]?.value;
+	if (record === undefined || !needsPools(settings)) return null;
+	const inNova = (masakari?.ok && masakari.hosts.get(host)?.name.toLowerCase()) || host;
+	// One name may have a domain that the other lacks. In doubt a host is held.
+	const isHost = (name = '') => [host, inNova].some((own) => mayBeOneHost(own, name.toLowerCase()));
+	// A container may have a name of its own, and its service is then usually named after the host.
+	const hasService = (backend: string) => isHost(backend.split('@', 1)[0]);
+	const [backend] =
+		Object.entries(record.others).find(
+			([name, { server }]) => server !== undefined && (isHost(server) || hasService(name)),
+		) ?? [];
+	if (backend !== undefined) return { kind: 'serves-volumes', backend };
+	const unknown = record.unknown?.find(hasService);
+	return unknown ? { kind: 'serves-volumes', backend: unknown, isUnknown: true } : null;
+}

@@ -15,17 +15,13 @@ import { shorten } from '../../messages/text.ts';
 import {
 	backendOf,
 	type CinderPools,
-	cinderPoolsKey,
 	isListed,
 	type ListedPool,
 	type PoolsReading,
 } from '../../model/cinder.ts';
-import type { Cause } from '../../model/hold.ts';
-import { mayBeOneHost } from '../../model/names.ts';
-import { needsPools } from '../../model/settings.ts';
 import { ageOfPoolList, poolsDoubt } from '../../model/stored-pools.ts';
 import { timersMs } from '../../model/timers.ts';
-import { type HostFacts, isSameJson, type World } from '../../model/world.ts';
+import { isSameJson, type World } from '../../model/world.ts';
 
 const isCeph = ({ protocol }: ListedPool): boolean => protocol.toLowerCase() === 'ceph';
 
@@ -99,28 +95,4 @@ export function poolsObjection(
 	if (doubt === null) return null;
 	if ('backends' in doubt) return reasons.poolNotCeph(doubt.backends);
 	return reasons.poolsUnknown('error' in doubt ? doubt.error : reasons.noPoolOf(doubt.unknown));
-}
-
-/**
- * The cause of the gate `disks` for a host that serves volumes, or that has the service of a backend of unknown
- * kind. While Cinder has shown no backend, it holds no host.
- */
-export function servedVolumesHold(
-	{ host }: Pick<HostFacts, 'host'>,
-	{ settings, stored, masakari }: World,
-): Cause | null {
-	const record = stored.annotations.pools[cinderPoolsKey]?.value;
-	if (record === undefined || !needsPools(settings)) return null;
-	const inNova = (masakari?.ok && masakari.hosts.get(host)?.name.toLowerCase()) || host;
-	// One name may have a domain that the other lacks. In doubt a host is held.
-	const isHost = (name = '') => [host, inNova].some((own) => mayBeOneHost(own, name.toLowerCase()));
-	// A container may have a name of its own, and its service is then usually named after the host.
-	const hasService = (backend: string) => isHost(backend.split('@', 1)[0]);
-	const [backend] =
-		Object.entries(record.others).find(
-			([name, { server }]) => server !== undefined && (isHost(server) || hasService(name)),
-		) ?? [];
-	if (backend !== undefined) return { kind: 'serves-volumes', backend };
-	const unknown = record.unknown?.find(hasService);
-	return unknown ? { kind: 'serves-volumes', backend: unknown, isUnknown: true } : null;
 }

@@ -20,6 +20,7 @@ import { shortName } from '../../model/host-match.ts';
 import { type Incident, isByOperator, isEvacuating } from '../../model/incident.ts';
 import { hostIdOf } from '../../model/names.ts';
 import type { PowerReading } from '../../model/power.ts';
+import { servedVolumesHold } from '../../model/stored-pools.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostState } from '../../model/view.ts';
 import type { HostFacts, World } from '../../model/world.ts';
@@ -27,7 +28,6 @@ import { mayPowerOff } from '../host/power-off-order.ts';
 import { isUpInCatalog } from '../host/signs-of-life.ts';
 import { isSeenAlive, returnedAt } from '../host/state.ts';
 import { hostIpIn } from './block-address.ts';
-import { servedVolumesHold } from './cinder-pools.ts';
 import { earlyReturnOf } from './early-return.ts';
 
 /** Whether its nova-compute runs, and has not removed the old copies, as it does when it starts. */

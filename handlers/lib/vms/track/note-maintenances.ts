@@ -8,7 +8,7 @@ import type { Context } from '../../context.ts';
 import { putAnnotation } from '../../kv/store.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import { fromRandomStart, mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
-import { vmLists } from '../../model/stored-vm-lists.ts';
+import { vmListOf, vmLists } from '../../model/stored-vm-lists.ts';
 import { movedVmsOf } from '../../model/vm-list.ts';
 import type { Stored } from '../../model/world.ts';
 import { readAllVms } from '../../observe/nova.ts';
@@ -38,7 +38,11 @@ export async function noteVmsInMaintenance(
 			movedVmsOf(list).filter(({ on }) => on === name),
 		);
 		// If its owner starts a stopped VM during the maintenance, nobody has planned for its outage.
-		const own = onHost.value.filter(({ status, task }) => status !== 'SHUTOFF' || task);
+		// A note can come late, so the VMs that the host's outage has stopped still are its own.
+		const hit = new Set(vmListOf(host, stored)?.vms?.map(({ id }) => id));
+		const own = onHost.value.filter(
+			({ id, status, task }) => status !== 'SHUTOFF' || task || hit.has(id),
+		);
 		const ids = [...new Set([...own, ...earlier].map(({ id }) => id))];
 		await putAnnotation(context, stored, 'maintenance-vms', host, { version: 1, ids });
 	});
