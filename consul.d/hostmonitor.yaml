@@ -73,7 +73,8 @@ mode: observe
 # start_vms: manual
 
 # Who evacuates the VMs that Masakari has given up. manual: you run `hostmonitor restart-vms`. auto:
-# hostmonitor does, which needs fencing, vm_disks: shared, and the same credential as start_vms.
+# hostmonitor does, which needs fencing, and the same credential as start_vms. With vm_disks: ask, it
+# also moves the VMs on volumes off a host that has local disks, and erases none.
 # evacuate_vms: manual
 
 # How an evacuated host gets VMs again. manual: you run `hostmonitor return`. auto: hostmonitor does

@@ -81,7 +81,10 @@ function failedRecoveryWording(facts: NotifiedHostFacts, situation: Situation): 
 }
 
 /** Returns the step, why a recovery makes no progress, and the repair. The engine takes up only `new` and `error` again. */
-function stallParts({ ended_as, queued, status }: NotifiedHostFacts): [Step, string, string] {
+function stallParts(facts: NotifiedHostFacts): [Step, string, string] {
+	const { ended_as, queued, status } = facts;
+	if (ended_as && facts.keeps_disks)
+		return ['restart-vms', 'evacuate_vms has not moved all its VMs on volumes.', ''];
 	if (ended_as) return ['end-rebuild', 'Masakari has ended it, but a rebuild hangs in Nova.', ''];
 	if (queued)
 		return [
@@ -98,7 +101,7 @@ function stallParts({ ended_as, queued, status }: NotifiedHostFacts): [Step, str
 	if (status === 'error')
 		return [
 			'check-engine',
-			"Masakari's retry is overdue. Move no VM by hand.",
+			"Masakari's retry is overdue. Move no VM yourself.",
 			'check masakari-engine and its message broker where process_unfinished_notifications_interval is not -1.',
 		];
 	return [
@@ -123,6 +126,7 @@ function stalledRecoveryWording(facts: NotifiedHostFacts, situation: Situation):
 		step,
 		// Masakari works, so its progress shows nothing that could be mended.
 		...(facts.queued && { fix: null }),
+		...(facts.keeps_disks && { details: '', fix: null }),
 	};
 }
 

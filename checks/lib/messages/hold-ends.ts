@@ -19,7 +19,7 @@ function obstacleTexts(holdEnds: readonly HoldEnd[]): string[] {
 
 /**
  * Returns the wording of held hosts with the time at which their hold ends, or with why it does not.
- * If other hosts are in the way, the step is to disable them. If all are to
+ * If other hosts are in the way, the details say to disable them. If all are to
  * be fenced, the step no longer asks for the same by hand, unless it is another hold's (`keepsStep`).
  */
 export function withHoldEndOutlook<W extends Wording>(
@@ -30,12 +30,16 @@ export function withHoldEndOutlook<W extends Wording>(
 	const evidence = sentences(wording.evidence, ...obstacleTexts(holdEnds).slice(0, 2));
 	const names = holdEnds.find(({ in_the_way }) => in_the_way)?.in_the_way;
 	const disable =
-		names && `To have the other hosts evacuated, run: ${fixes.disableInNova({ names })}`;
+		names && `To have only the other hosts evacuated, run: ${fixes.disableInNova({ names })}`;
 	const instead = (step: string) => ({
 		next: `check the power and the switches. ${step}`,
 		details: sentences(wording.details, `To recover sooner, ${wording.next}`),
 	});
-	const shown = { ...wording, evidence, ...(disable && !keepsStep && instead(disable)) };
+	const shown = {
+		...wording,
+		evidence,
+		details: sentences(wording.details, !keepsStep && disable),
+	};
 	const times = holdEnds.flatMap(({ at, announced }) => (announced ? [at] : []));
 	if (times.length === 0) return shown;
 	const which = times.length < holdEnds.length ? ` ${times.length} of them` : '';

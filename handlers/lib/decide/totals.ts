@@ -1,6 +1,6 @@
 /** Counts what all controllers have done. A cycle stores the counts, and the metrics export them. */
 
-import { finalStatuses, type Incident } from '../model/incident.ts';
+import { finalStatuses, type Incident, recoveryStatusOf } from '../model/incident.ts';
 import type { Totals } from '../model/kv.ts';
 
 /** An increment of one counter: a notification, recovery or fencing step ended with `result`. */
@@ -9,13 +9,13 @@ export type CounterIncrement = readonly [total: keyof Omit<Totals, 'version'>, r
 /** Returns the counters to increment when an incident changes from `before` to `after`. */
 export function incrementsOf(before: Incident, after: Incident): CounterIncrement[] {
 	const { outcome } = after.attempt;
-	const { masakari_status: status, fencing } = after;
+	const [status, { fencing }] = [recoveryStatusOf(after), after];
 	const isFinal = status !== undefined && finalStatuses.includes(status);
 	const isProven = fencing?.proven_at !== undefined && before.fencing?.proven_at === undefined;
 	const hasFailed = (fencing?.failures ?? 0) > (before.fencing?.failures ?? 0);
 	return [
 		...(outcome && outcome !== before.attempt.outcome ? [['notifications', outcome] as const] : []),
-		...(isFinal && status !== before.masakari_status ? [['recoveries', status] as const] : []),
+		...(isFinal && status !== recoveryStatusOf(before) ? [['recoveries', status] as const] : []),
 		...(isProven ? [['fencing', 'proven'] as const] : []),
 		...(hasFailed ? [['fencing', 'failed'] as const] : []),
 	];

@@ -34,6 +34,8 @@ export const hostOverrideShape = shape.kvValue({
 	others: shape.optional(shape.listOf(overrideShape)),
 	/** Of a `recover --power-off`. `outages` identifies the outage that it is for, as in an incident. */
 	power_off: shape.optional(shape.object({ outages: shape.recordOf(shape.count) })),
+	/** Of a `recover` that must erase no local disk. */
+	keeps_disks: shape.optional(shape.boolean),
 });
 
 /** KV `paused`: all pauses, by name. */

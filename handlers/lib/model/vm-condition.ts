@@ -119,3 +119,5 @@ export const mayHaveLocalDisk = (vm: Vm | undefined): boolean =>
 /** Whether Nova has accepted a start or a reboot of a stopped VM, which its host has yet to carry out. */
 export const awaitsStart = (vm: ShownVm): boolean =>
 	vm.status === 'SHUTOFF' && vmConditionOf(vm) === 'starting';
+
+export const ranOnVolumes = (vm: Vm): boolean => wasRunning(vm) && !mayHaveLocalDisk(vm);

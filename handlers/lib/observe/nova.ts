@@ -168,7 +168,8 @@ export async function readVmsIntoWorld<W extends World>(
 		const list = await readVmsForGate(
 			name,
 			nova,
-			(vms) => needsSecondSource(vms, last) || mayEndQueueHold(vms, last, world.settings),
+			(vms) =>
+				needsSecondSource(vms, host, last, world) || mayEndQueueHold(vms, last, world.settings),
 		);
 		renewed.set(host, list.ok ? { at: world.now, vms: list.value } : null);
 		return list;

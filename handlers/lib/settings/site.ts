@@ -313,4 +313,7 @@ export const siteSettings = section({
 });
 
 /** Settings that no API exposes. Those from masakari.conf and nova.conf have the same names as there. */
-export type CapacitySettings = ValueOf<typeof siteSettings>['room'];
+export type CapacitySettings = ValueOf<typeof siteSettings>['room'] & {
+	/** VMs with a local disk stay on a failed host. It follows from other settings. */
+	readonly keepsLocalDisks?: true;
+};

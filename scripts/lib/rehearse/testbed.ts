@@ -7,7 +7,7 @@
 import { bmcFaultsCodec } from '#core/codecs/bmc-faults.ts';
 import { closedIncidentCodec } from '#core/codecs/incident.ts';
 import { escapeForKey } from '#core/model/names.ts';
-import { holdsForQueues, longestStormHoldMs } from '#core/model/settings.ts';
+import { holdsForQueues, keepsLocalDisks, longestStormHoldMs } from '#core/model/settings.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud } from '../simulator/cloud.ts';
@@ -82,7 +82,10 @@ export class Testbed {
 				: input.hostsWithBrokenBmc.includes(host);
 			return isBroken || this.#silentBmcs.has(host) ? 'nothing' : 'on';
 		};
-		for (const vm of cloud.nova.vms) vm.hasLocalDisk = settings.holdsForDisks === true;
+		// A host's first VM is the one whose downtime is recorded.
+		const { nova } = cloud;
+		const local = keepsLocalDisks(settings) ? hosts.map((host) => nova.addVm(host)) : nova.vms;
+		for (const vm of local) vm.hasLocalDisk = settings.holdsForDisks === true;
 		this.#copyKv();
 		this.#copyCephClients();
 	}

@@ -5,7 +5,9 @@
  */
 
 import { countText } from '#core/messages/text.ts';
+import { keepsLocalDisks } from '#core/model/settings.ts';
 import { parseStored } from '#core/schema/kv/stored.ts';
+import { batchSize } from '#core/vms/restart/restart.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { durationRangeText } from './phrases.ts';
 import type { Recorder } from './recorder.ts';
@@ -29,9 +31,11 @@ export interface VmOutcome {
 export function vmOutcomeOf(testbed: Testbed, { vmOutages }: Recorder): VmOutcome {
 	const { cloud, masakariWaitSeconds } = testbed;
 	const outages = [...vmOutages];
-	const skippedWait = masakariWaitSeconds - cloud.engine.waitSeconds;
+	const keepsDisks = keepsLocalDisks(testbed.input.settings);
+	const skippedWait = keepsDisks ? 0 : masakariWaitSeconds - cloud.engine.waitSeconds;
+	const movesAtOnce = keepsDisks ? batchSize : cloud.engine.threads;
 	const furtherMoves =
-		(Math.ceil(assumedVmsPerHost / cloud.engine.threads) - 1) * assumedTimes.recovery.seconds;
+		(Math.ceil(assumedVmsPerHost / movesAtOnce) - 1) * assumedTimes.recovery.seconds;
 	const times = outages.flatMap(([, { seconds, isMoved }]) => {
 		if (seconds === null) return [];
 		return isMoved ? [seconds + skippedWait, seconds + skippedWait + furtherMoves] : [seconds];
@@ -46,17 +50,20 @@ export function vmOutcomeOf(testbed: Testbed, { vmOutages }: Recorder): VmOutcom
 		);
 	const downCount = outages.filter(([, { seconds }]) => seconds === null).length;
 	const whose = times.length > 0 ? `those of ${countText(downCount, 'host')}` : 'VMs';
+	const leavesLocalVms = keepsDisks && outages.some(([, { isMoved }]) => isMoved);
+	const staysDown = downCount > 0 || leavesLocalVms;
 	const parts = [
 		times.length > 0 && `VMs run after ${durationRangeText(times)}`,
 		can_run_twice && 'CAN RUN TWICE',
 		downCount > 0 && `${whose} stay down`,
+		leavesLocalVms && 'local ones stay down',
 	];
 	const kindIfAllRun = times.length > 0 ? 'interrupted' : 'running';
-	const kindIfOnce = downCount > 0 ? 'down' : kindIfAllRun;
+	const kindIfOnce = staysDown ? 'down' : kindIfAllRun;
 	return {
 		kind: can_run_twice ? 'twice' : kindIfOnce,
 		first_after: times.length > 0 ? Math.min(...times) : null,
-		last_after: times.length > 0 && downCount === 0 ? Math.max(...times) : null,
+		last_after: times.length > 0 && !staysDown ? Math.max(...times) : null,
 		can_run_twice,
 		text: parts.filter(Boolean).join(', ') || 'VMs keep running',
 	};

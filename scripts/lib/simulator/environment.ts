@@ -52,7 +52,12 @@ export interface Environment {
 	readonly cinder: VirtualCinder;
 	readonly nova: Pick<
 		VirtualNova,
-		'forecast' | 'controllersWithoutForecast' | 'countVms' | 'openRabbitmq' | 'projectNames'
+		| 'forecast'
+		| 'controllersWithoutForecast'
+		| 'countVms'
+		| 'vmsOn'
+		| 'openRabbitmq'
+		| 'projectNames'
 	>;
 	readonly faults: () => FaultRates;
 	/**

@@ -14,6 +14,7 @@ export const usage = `Searches for stories in which the product harms somebody, 
       --auto-evacuate                          only the clouds with fencing, with evacuate_vms: auto
       --method M                               with this recovery method of Masakari, and three reserved hosts
       --unmarked                               with a VM that Masakari is set not to evacuate
+      --mixed [--by-hand]                      with a local disk beside volumes, and evacuate_vms unless by hand
   npm run search -- --variants [FILE…]         plays kept stories with other seeds and times
   npm run search -- --failed [FOLDER…]         replays the failures of the last of those runs
   npm run search -- [--seed N] [--stories N]   plays random stories, and shrinks those that fail

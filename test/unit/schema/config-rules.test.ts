@@ -35,11 +35,11 @@ testInvalidConfigs([
 		],
 	},
 	{
-		name: 'evacuate_vms: auto without fencing, shared disks and Keystone',
-		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}evacuate_vms: auto\nfencing: { mode: none }\n`,
+		name: 'evacuate_vms: auto with local disks, and without fencing and Keystone',
+		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}evacuate_vms: auto\nfencing: { mode: none }\nvm_disks: local\n`,
 		expected: [
 			'6:15: evacuate_vms: auto needs fencing, which proves that a host is off. See docs/fencing.md',
-			'6:15: evacuate_vms: auto needs vm_disks: shared, because an evacuation erases local disks',
+			'6:15: evacuate_vms: auto needs vm_disks: shared or ask, because an evacuation erases local disks',
 			'6:15: evacuate_vms: auto needs Nova, which hostmonitor can only find through Keystone. Set masakari: { cloud: NAME }',
 		],
 	},

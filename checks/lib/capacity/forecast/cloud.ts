@@ -93,11 +93,12 @@ export function inEvacuationOrder(
 	return movesMarkedLast ? markedLast : markedLast.reverse();
 }
 
-/** Returns why Masakari would skip a VM, or null if it would evacuate it. */
+/** Returns why a recovery would skip a VM, or null if it would evacuate it. */
 export function skipReason(
 	vm: PlacedVm,
 	settings: CapacitySettings,
-): 'in-error' | 'unmarked' | null {
+): 'in-error' | 'local-disk' | 'unmarked' | null {
+	if (settings.keepsLocalDisks && vm.hasOwnDisk) return 'local-disk';
 	if (settings.ignore_instances_in_error_state && vm.status === 'ERROR') return 'in-error';
 	return settings.evacuate_all_instances !== false || vm.isMarked ? null : 'unmarked';
 }

@@ -77,7 +77,7 @@ export function timelineOf(record: OutageRecord, start: number): TimelineEvent[]
 			['closed_at' in record ? record.closed_at : undefined, 'up again'],
 		];
 	}
-	const { fencing, nova, vms, attempt, masakari_status, uuid } = record;
+	const { fencing, nova, vms, attempt, uuid } = record;
 	const closed = 'closed_at' in record ? record : undefined;
 	const attemptText = attempt.number > 1 ? `, attempt ${attempt.number}` : '';
 	const lastAttemptAt = attempt.number > 0 ? attempt.committed_at : undefined;
@@ -112,11 +112,17 @@ export function timelineOf(record: OutageRecord, start: number): TimelineEvent[]
 					lastAttemptAt,
 					`notification not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`,
 				]
-			: [record.notified_at, `notification accepted by Masakari${attemptText} (${uuid})`],
+			: [
+					record.notified_at,
+					`notification accepted by Masakari${attemptText} (${uuid})${record.keeps_disks ? ', which moves no VM, to keep local disks' : ''}`,
+				],
 		[vms?.first_at, 'the first VM is ACTIVE in Nova'],
 		// That time is of the last move, and the VMs that stayed ran only later.
 		[vms?.last_at, vms ? vmRecoveryText({ ...vms, running: vms.running - (vms.stayed ?? 0) }) : ''],
-		[record.status_at, `evacuation status: ${masakari_status}`],
+		[
+			record.keeps_disks ? undefined : record.status_at,
+			`evacuation status: ${record.masakari_status}`,
+		],
 		...autoEvacuationEvents(record),
 		operatorCommandEvent('acknowledged', record.acknowledged),
 		operatorCommandEvent('forgotten', record.forgotten),

@@ -13,6 +13,7 @@ import { holdsOn, type Plan } from '#core/decide/plan.ts';
 import { causeText } from '#core/messages/hold-causes.ts';
 import type { Health } from '#core/model/health.ts';
 import { isOnlyObserved, type ShownHold } from '#core/model/hold.ts';
+import { awaitsRestartVms } from '#core/model/incident.ts';
 import { inDisplayOrder } from '#core/model/names.ts';
 import type { Vm } from '#core/model/openstack.ts';
 import { vmListOf } from '#core/model/stored-vm-lists.ts';
@@ -156,6 +157,7 @@ function stageNameOf(answers: Answers, { world }: Plan): StageName {
 function outlookOf(answers: Answers, plan: Plan): Outlook {
 	const { facts, recovery, holds, vms } = answers;
 	const { host, incident, verdict } = facts;
+	if (incident && awaitsRestartVms(incident)) return 'awaits-operator';
 	if (recovery?.kind === 'reported')
 		return recovery.reason === 'under-way' ? 'masakari-evacuates' : 'awaits-operator';
 	if (incident && recovery?.kind === 'evacuation-failed') {

@@ -11,7 +11,7 @@ import type { EpochMs } from '../../base/time.ts';
 import { standingProofOf } from '../../decide/host/fencing-status.ts';
 import { hasReachedDestination } from '../../decide/incident/evacuations.ts';
 import { isEvacuating } from '../../model/incident.ts';
-import type { Settings } from '../../model/settings.ts';
+import { keepsLocalDisks, type Settings } from '../../model/settings.ts';
 import { isAcknowledged, recoveryOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
@@ -33,9 +33,14 @@ import {
 } from './restart.ts';
 import { hostByNovaName } from './stray-guests.ts';
 
-/** Whether a setting asks for this VM's start. `evacuate_vms: auto` also finishes Masakari's moves. */
-export const isStartEnabled = (vm: ListedVm, { startsVms, evacuatesVms }: Settings): boolean =>
-	!!startsVms || (!!evacuatesVms && !!(vm.is_stopped_by_masakari || vm.is_stranded));
+/**
+ * Whether a setting asks for this VM's start. `evacuate_vms: auto` also finishes Masakari's moves, and starts
+ * the VMs that have waited for their host to keep their disks.
+ */
+export const isStartEnabled = (vm: ListedVm, settings: Settings): boolean =>
+	!!settings.startsVms ||
+	(!!settings.evacuatesVms && !!(vm.is_stopped_by_masakari || vm.is_stranded)) ||
+	(keepsLocalDisks(settings) && !!vm.is_unprotected);
 
 /** Whether Nova shows that the VM is down because of the outage, or because of its recovery. */
 export function isStoppedByOutage(vm: ListedVm): boolean {

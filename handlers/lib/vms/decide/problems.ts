@@ -9,6 +9,7 @@ import { lastClosedIncident } from '../../decide/incident/return-to-service.ts';
 import { hostOfRecord } from '../../model/history.ts';
 import {
 	areProtectedVmsRunning,
+	awaitsRestartVms,
 	failureTimeMs,
 	hasMovedAllVms,
 	type Incident,
@@ -101,6 +102,7 @@ export function recoveryProblem(
 	// If all protected VMs run, the status does not matter. A Masakari engine that was restarted leaves it at
 	// `running` for a day.
 	if (hasMovedAllVms(incident) || areProtectedVmsRunning(incident)) return null;
+	if (awaitsRestartVms(incident)) return null;
 	if (status === 'failed' || status === 'ignored') return 'failed';
 	if (status === 'finished' && vms) {
 		return vms.failed > 0 || now - zeroIfFarAhead(status_at, now) >= maxVmStartMs ? 'failed' : null;

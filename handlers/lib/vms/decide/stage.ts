@@ -11,6 +11,7 @@ import {
 	hasMovedAllVms,
 	type Incident,
 	isEvacuationOver,
+	recoveryStatusOf,
 	stillSendsHeartbeats,
 } from '../../model/incident.ts';
 import { vmListOf } from '../../model/stored-vm-lists.ts';
@@ -27,7 +28,7 @@ export type Stage =
 	| { readonly kind: 'notifying'; readonly reason: 'under-way' }
 	/**
 	 * `needs-power-off`: the host sends heartbeats, so Nova moves none of its VMs. `unprotected-left`:
-	 * Masakari has left only VMs that it is set not to evacuate.
+	 * only VMs are left that Masakari is set not to evacuate, or whose local disks are kept.
 	 */
 	| {
 			readonly kind: 'reported';
@@ -47,14 +48,14 @@ type Records = Pick<World, 'stored' | 'settings' | 'now'>;
 
 /** Returns the stage of an open or a closed incident, as far as KV shows it. */
 export function recordedStageOf(host: string, incident: Incident, world: Records): Stage {
-	const { state, fencing, vms, masakari_status, status_at = Infinity } = incident;
+	const { state, fencing, vms, status_at = Infinity } = incident;
 	if (state === 'fencing')
 		return { kind: state, reason: fencing?.failures ? 'unconfirmed' : 'under-way' };
 	if (state === 'notifying') return { kind: state, reason: 'under-way' };
 	if (vms?.stayed && vms.running === vms.total) return { kind: 'evacuated', reason: 'stayed' };
 	// From release 15, Masakari says `failed` if only its retry has moved the VMs. That is its success.
 	if (hasMovedAllVms(incident)) {
-		const isLater = masakari_status !== 'finished' && (vms?.last_at ?? 0) > status_at;
+		const isLater = recoveryStatusOf(incident) !== 'finished' && (vms?.last_at ?? 0) > status_at;
 		return { kind: 'evacuated', reason: isLater ? 'after-failure' : 'by-masakari' };
 	}
 	const list = vmListOf(host, world.stored);

@@ -98,6 +98,8 @@ function leftText({ vm, of }: DownVm, world: World): string {
 	if (vm.status === 'ERROR') return `left on the failed host, ${errorText(vm)}`;
 	if (facts.verdict === 'none') return 'its host is up again, but its incident is still open';
 	if (!isHitByFailure(vm, list)) return 'left on its host, which was shut down';
+	if (facts.incident?.keeps_disks)
+		return `left on the failed host${vm.is_unprotected ? ', and waits for it' : ', with only volumes'}`;
 	return `left on the failed host: ${leftTexts[masakariStateOf(of, world).progress]}`;
 }
 

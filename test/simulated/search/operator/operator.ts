@@ -122,6 +122,10 @@ export class Operator {
 		if (this.#runningCommands.has(line)) return;
 		const named = world.hosts.filter((host) => words.includes(host));
 		if (words[0] === 'recover') for (const host of named) world.history('recover', host).mark();
+		// The operator may have met a page's step in `explain` before.
+		const isDone =
+			words[0] === 'acknowledge' &&
+			named.some((host) => world.history('told-to-acknowledge', host).age < 300);
 		this.#commandCount.onCommand(words, named);
 		this.#runningCommands.add(line);
 		const { ok, isComplete, wasKilled, text } = await world.commandWithOutput(
@@ -143,7 +147,7 @@ export class Operator {
 		const advice = [...new Set(nextSteps.length > 0 ? nextSteps : lines)].filter(
 			(one) => stepsIn(one).length > 0,
 		);
-		if (!isComplete && advice.length === 0)
+		if (!isComplete && advice.length === 0 && !isDone)
 			this.#verdicts.judge('bad-advice/dead-end', `${line}: ${text.replaceAll('\n', ' ')}`);
 		const hosts = named.length > 0 ? named : task.hosts;
 		for (const one of advice)

@@ -20,7 +20,10 @@ export class CommandCount {
 		[this.#world, this.#verdicts] = [world, verdicts];
 		const hasBmcs = setup.defaults === 'with-bmcs' && !steps.some((one) => /bmc/.test(one.do));
 		// Until a nova-compute that was late has checked its VMs, `restart-vms` asks to be run again.
-		this.#applies = hasBmcs && steps.length === 1 && steps[0]?.do !== 'late-nova-compute';
+		const isSimple = steps.length === 1 && steps[0]?.do !== 'late-nova-compute';
+		// Without `evacuate_vms`, `restart-vms` follows `recover --keep-disks`.
+		const takesTwo = setup.hasMixedDisks && !setup.features.includes('auto-evacuate');
+		this.#applies = hasBmcs && isSimple && !takesTwo;
 	}
 
 	onCommand(words: readonly string[], hosts: readonly string[]): void {
