@@ -18,6 +18,7 @@ import {
 } from '../../decide/fencing/power-loss.ts';
 import { isNonPowerProof } from '../../decide/fencing/proof.ts';
 import { fencingOf } from '../../decide/host/power-off-order.ts';
+import { hasRecoverOverride } from '../../decide/host/recover-override.ts';
 import type { StepOf } from '../../decide/steps.ts';
 import type { Lock } from '../../kv/lock.ts';
 import { deleteAnnotation, updateView } from '../../kv/store.ts';
@@ -62,7 +63,7 @@ export function startInSeparateProcess(job: FencingJob, context: Context): Start
  * lock.
  *
  * The step is usually for one host. If several hosts failed together (a storm) and their hold has
- * ended by time, `alongWith` lists the other hosts that the same process fences.
+ * ended by time or by an order, `alongWith` lists the other hosts that the same process fences.
  */
 export async function startFencingRound(
 	step: FenceStep,
@@ -83,7 +84,7 @@ export async function startFencingRound(
 		const start = newAttemptStart(world, context);
 		const fencing = fencingOf(facts.host, fencingSettings, world);
 		const incident = withNewRound(facts.incident, facts, action, fencing, start, {
-			isInStorm: alongWith !== undefined,
+			isInStorm: alongWith !== undefined && !hasRecoverOverride(world, facts.host),
 		});
 		const committed = await commitIntent(incident, { step: { host: facts }, world }, lock, context);
 		const round = {

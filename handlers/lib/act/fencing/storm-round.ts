@@ -1,6 +1,6 @@
 /**
  * Fences several hosts side by side that failed together (a storm), and whose hold has ended
- * because `storm.recover_after` has passed (I20).
+ * because `storm.recover_after` has passed (I20), or for which an operator has run `recover`.
  *
  * A mistake here would power off a whole rack. So, unlike for a single host, the commit in KV alone
  * allows no power-off. Right before an outlet is switched, Ceph is asked whether the host still
@@ -10,6 +10,7 @@
 
 import type { UptimeSeconds } from '../../base/time.ts';
 import type { Context } from '../../context.ts';
+import { hasRecoverOverride } from '../../decide/host/recover-override.ts';
 import { plan } from '../../decide/plan.ts';
 import type { FenceJob } from '../../model/fencing-job.ts';
 import { timers } from '../../model/timers.ts';
@@ -53,6 +54,8 @@ export async function runStormRound(round: FenceJob, context: Context): Promise<
 	};
 	const mayPowerOff = async (job: FenceJob) => {
 		const before = (await currentConditions())?.current;
+		// Ceph and Nova are asked only in place of an operator, and so do not overrule one.
+		if (before && hasRecoverOverride(before.world, job.host)) return isStillFailed(job, before);
 		const facts = before?.hosts.get(job.host);
 		if (!before || !facts || (await readIdleObjection(facts, before.world, context)) !== null)
 			return false;

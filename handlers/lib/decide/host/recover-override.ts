@@ -42,13 +42,27 @@ export function recoverOf(host: string, { recover, incidents }: Stored): HostOve
 	return recover[host]?.value ?? carriedOver;
 }
 
+/**
+ * Hosts may have to be reported one by one, which for a rack takes hours. So an order stays valid for a host that
+ * needs no more fencing, as long as other hosts of that order are being reported.
+ */
+function isBeingWorkedOff({ at }: HostOverride, host: string, { stored, settings, now }: World) {
+	const isFenced = stored.incidents[host]?.value.fencing?.proven_at !== undefined;
+	if (!isFenced && settings.fencing.mode !== 'none') return false;
+	return Object.values(stored.incidents).some(
+		({ value: { recover, notified_at = 0 } }) =>
+			recover?.at === at && Math.abs(now - notified_at) < timersMs.recoverLifetime,
+	);
+}
+
 /** Whether a `recover` override applies to this host now. It ends early if the host comes back. */
 export function hasRecoverOverride(world: World, host: string): boolean {
 	const { stored, now, uptime } = world;
 	const override = recoverOf(host, stored);
 	if (override?.until === undefined || !hasValidLifetime(override, now)) return false;
 	// The override allows a power-off, so where clocks differ it must end early rather than late.
-	if (now + timersMs.clockSkew >= override.until) return false;
+	const hasExpired = now + timersMs.clockSkew >= override.until;
+	if (hasExpired && !isBeingWorkedOff(override, host, world)) return false;
 	const backAt = returnedAt(lastState(world, host));
 	// A return after the command ends the override, so that it does not apply to the next outage.
 	return backAt === null || now - (uptime - backAt) * 1000 <= override.at + timersMs.clockSkew;
