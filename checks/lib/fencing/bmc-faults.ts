@@ -16,7 +16,7 @@ import { isSameJson } from '#core/model/world.ts';
 
 /** What one run has found. */
 export interface BmcRun {
-	/** Null if time ran out. A BMC at rest is absent. */
+	/** Null if time ran out. A BMC that no agent was to read is absent. */
 	readonly readings: ReadonlyMap<string, PowerReading | null>;
 	/** What would keep a host from being fenced, although its BMC can be read. */
 	readonly obstacles?: ReadonlyMap<string, string>;

@@ -28,6 +28,8 @@ export type ProgramResult =
 export interface FenceLimits {
 	readonly timeoutMs: number;
 	readonly signal: AbortSignal;
+	/** The result of `prepareIpmitoolHome`. */
+	readonly ipmitoolHome?: string;
 }
 
 export const agentEnvironment = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' };

@@ -1,12 +1,8 @@
 /** Tests which BMCs the runs of the fencing check read in a large cloud. */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { checkFencing } from '#checks/fencing/check.ts';
-import { openHealthyBmcsFile } from '#checks/fencing/healthy-bmcs-file.ts';
 import { finding } from '#checks/report/findings/findings.ts';
 import type { PowerReading } from '#core/model/power.ts';
 import { createSandbox, putInKv, storedIn } from '#test/support/memory/sandbox.ts';
@@ -17,13 +13,9 @@ const nameOf = (i: number) => `n${String(i).padStart(3, '0')}`;
 const other = nameOf(499);
 
 /** Returns a cloud whose BMCs have all been read once. `run` returns the hosts whose BMCs it has read. */
-async function openCloud(t: TestContext, { count = 500, hasIdentities = true } = {}) {
+async function openCloud({ count = 500, hasIdentities = true } = {}) {
 	const hosts = Array.from({ length: count }, (_, i) => nameOf(i));
 	const sandbox = createSandbox(withSameHealth(hosts, 'up/up/up'), { fencing: powerOffFencing });
-	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-bmcs-'));
-	t.after(() => rmSync(directory, { recursive: true }));
-	const file = join(directory, 'fencing.yaml');
-	writeFileSync(file, '');
 	const bmcs = {
 		refusing: new Set<string>(),
 		silent: new Set<string>(),
@@ -60,8 +52,7 @@ async function openCloud(t: TestContext, { count = 500, hasIdentities = true } =
 				};
 			},
 			turns: {
-				file: openHealthyBmcsFile(directory, file, powerOffFencing),
-				identifyBmcs: async (asked, _known, _stop, onPowerOn) => {
+				identifyBmcs: async (asked, _known, onPowerOn) => {
 					for (const host of asked)
 						if (readingOf(host).kind === 'on' && !bmcs.withPdu.has(host)) onPowerOn(host);
 					return ownersOf(asked);
@@ -78,11 +69,11 @@ async function openCloud(t: TestContext, { count = 500, hasIdentities = true } =
 		putInKv(sandbox, 'networks/storage', { ...snapshot, up, down: { [host]: address } });
 	}
 	const faults = () => storedIn(sandbox).bmcs['c1']?.value.faults ?? {};
-	return { hosts, sandbox, bmcs, file, directory, run, last, setDown, faults };
+	return { hosts, sandbox, bmcs, run, last, setDown, faults };
 }
 
-test('each run reads a twentieth of the healthy BMCs, twenty runs read all, and none of them writes to KV', async (t) => {
-	const { run, sandbox, last } = await openCloud(t);
+test('each run reads a twentieth of the healthy BMCs, twenty runs read all, and none of them writes to KV', async () => {
+	const { run, sandbox, last } = await openCloud();
 	const { index } = storedIn(sandbox);
 	const read: string[] = [];
 	for (let i = 0; i < 20; i++) read.push(...(await run()));
@@ -91,8 +82,8 @@ test('each run reads a twentieth of the healthy BMCs, twenty runs read all, and 
 	assert.match(last.text, /500 BMCs answer/);
 });
 
-test('a cloud of 50 hosts has all its BMCs read in each run', async (t) => {
-	const { run } = await openCloud(t, { count: 50 });
+test('a cloud of 50 hosts has all its BMCs read in each run', async () => {
+	const { run } = await openCloud({ count: 50 });
 	assert.equal((await run()).length, 50);
 });
 
@@ -104,7 +95,6 @@ const causes: readonly (readonly [string, (cloud: Cloud) => unknown, readings: n
 	['it says "off"', ({ bmcs }) => bmcs.stuck.add(other), 26],
 	['it refuses the login', ({ bmcs }) => bmcs.refusing.add(other), 26],
 	['only a fence agent can read its power', ({ bmcs }) => bmcs.withPdu.add(other), 26],
-	['its host is down', ({ setDown }) => setDown(other), 26],
 	[
 		'another controller has found a fault',
 		({ sandbox }) => putInKv(sandbox, 'bmcs/c2', { version: 1, faults: { [other]: 'failed' } }),
@@ -113,26 +103,24 @@ const causes: readonly (readonly [string, (cloud: Cloud) => unknown, readings: n
 	[
 		'the BMCs of its rack refuse the login',
 		({ bmcs, hosts }) => hosts.slice(-40).map((host) => bmcs.refusing.add(host)),
-		500,
+		63,
 	],
-	['the fencing file has changed', ({ file }) => writeFileSync(file, '# new'), 500],
-	['the record is lost', ({ directory }) => rmSync(join(directory, 'healthy-bmcs.json')), 500],
-	['its last reading is two hours old', ({ sandbox }) => sandbox.advanceSeconds(6900), 500],
 ];
 
 for (const [cause, happen, readings] of causes) {
-	test(`a BMC is read out of turn if ${cause}`, async (t) => {
-		const cloud = await openCloud(t);
+	test(`a BMC is read out of turn if ${cause}`, async () => {
+		const cloud = await openCloud();
 		await happen(cloud);
 		const read = await cloud.run();
 		assert.deepEqual([read.includes(other), read.length], [true, readings]);
 	});
 }
 
-test('a BMC that has failed, or is slow, is read in each run until it is mended', async (t) => {
-	const { run, bmcs, faults, last } = await openCloud(t);
+test('a BMC that has failed, or is slow, is read in each run until it is mended', async () => {
+	const { run, bmcs, faults, last } = await openCloud();
 	bmcs.refusing.add('n000');
 	bmcs.slow.add('n020');
+	while (!(await run()).includes('n020'));
 	for (let i = 0; i < 3; i++) {
 		await run();
 		assert.deepEqual(Object.keys(faults()), ['n000']);
@@ -143,7 +131,7 @@ test('a BMC that has failed, or is slow, is read in each run until it is mended'
 	assert.deepEqual(faults(), {});
 });
 
-test('BMCs without a verified identity take turns, too', async (t) => {
-	const { run } = await openCloud(t, { hasIdentities: false });
+test('BMCs without a verified identity take turns, too', async () => {
+	const { run } = await openCloud({ hasIdentities: false });
 	assert.equal((await run()).length, 25);
 });
