@@ -6,6 +6,7 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
+import { isEvacuating } from '../../model/incident.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type Stored, type World } from '../../model/world.ts';
@@ -44,14 +45,17 @@ export function recoverOf(host: string, { recover, incidents }: Stored): HostOve
 
 /**
  * Hosts may have to be reported one by one, which for a rack takes hours. So an order stays valid for a host that
- * needs no more fencing, as long as other hosts of that order are being reported.
+ * is proven off, as long as hosts are being evacuated that were ordered with it, or at about that time. Such an
+ * order must cut no power, because somebody may have switched the host on for its repair.
  */
-function isBeingWorkedOff({ at }: HostOverride, host: string, { stored, settings, now }: World) {
-	const isFenced = stored.incidents[host]?.value.fencing?.proven_at !== undefined;
-	if (!isFenced && settings.fencing.mode !== 'none') return false;
+function isBeingWorkedOff({ at }: HostOverride, host: string, { stored, now }: World): boolean {
+	const { proven_at, power, doubt } = stored.incidents[host]?.value.fencing ?? {};
+	if (proven_at === undefined || power === 'on' || doubt !== undefined) return false;
+	const isNear = (a: number | undefined, b: number) =>
+		a !== undefined && Math.abs(a - b) < timersMs.recoverLifetime;
 	return Object.values(stored.incidents).some(
-		({ value: { recover, notified_at = 0 } }) =>
-			recover?.at === at && Math.abs(now - notified_at) < timersMs.recoverLifetime,
+		({ value: other }) =>
+			isNear(other.recover?.at, at) && (isEvacuating(other) || isNear(other.status_at, now)),
 	);
 }
 

@@ -36,7 +36,7 @@ async function openCloud({ count = 500, hasIdentities = true } = {}) {
 		);
 	const last = { text: '' };
 	async function run(): Promise<string[]> {
-		sandbox.advanceSeconds(300);
+		sandbox.advanceSeconds(375);
 		const read: string[] = [];
 		const { text } = await checkFencing(sandbox.open(), {
 			loadAgents: () => new Map(hosts.map((host) => [host, {}])),
