@@ -43,6 +43,7 @@ const outage = { on: 'cloud', lasts: [15, 900, 0.25] } as const;
 const byOwner = { on: 'host', playedWith: ['several-vms', 'auto-start'] } as const;
 const lostPower = { on: 'host', lasts: [200, 900, 0.35], needs: 'running', opens: true } as const;
 const lostWithRequest = { ...lostPower, playedWith: ['several-vms'] } as const;
+const patchRun = { on: 'host', needs: 'running', playedWith: ['several-vms'] } as const;
 const clockErrors = [-3600, -120, -20, 20, 40, 120, 3600];
 
 const verbs = {
@@ -198,6 +199,11 @@ const verbs = {
 	'disable-in-nova': { on: 'host' },
 	'enable-in-nova': { on: 'host', needs: 'disabled' },
 	'live-migration': { on: 'host', needs: 'running', seconds: [20, 150] },
+	// A script drains the host, and reboots it if the exit code is 0. One migration may go wrong.
+	drain: patchRun,
+	'drain-with-a-failure': patchRun,
+	'drain-with-a-hang': patchRun,
+	'drain-with-a-late-end': patchRun,
 	// An owner resizes a VM, and five minutes later confirms or reverts that.
 	resize: { on: 'host', needs: 'running', seconds: [20, 150] },
 	'reverted-resize': { on: 'host', needs: 'running', seconds: [20] },
