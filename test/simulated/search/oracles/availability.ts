@@ -3,11 +3,8 @@
  * in which its VMs have really served nobody. Each VM counts as a project, so that no two errors cancel out.
  */
 
-import { availabilityOf } from '#checks/report/downtime/availability.ts';
-import { cutOffPeriodsOf, downPeriodsIn } from '#checks/report/downtime/periods.ts';
-import { minLossSeconds } from '#checks/report/findings/hosts/lost-networks.ts';
 import type { VirtualVm } from '#cli/simulator/virtual-vm.ts';
-import { readDowntime } from '../outputs.ts';
+import { readMinutes } from '../outputs.ts';
 import type { Story } from '../story.ts';
 import type { VerbName } from '../vocabulary.ts';
 import type { World } from '../world/world.ts';
@@ -15,6 +12,8 @@ import { tickSeconds, type Verdicts } from './verdicts.ts';
 
 /** For each outage: Consul notices it late, and Nova shows its end late. */
 const toleranceSeconds = 90;
+/** The manual says that a shorter loss of a network is not counted. */
+const minLossSeconds = 180;
 
 /**
  * The single faults whose minutes are judged. Among the others, the report lacks the time in which a core switch has
@@ -58,19 +57,13 @@ export class Availability {
 	judge(world: World, verdicts: Verdicts): void {
 		const { cloud, desk } = world;
 		const plan = desk && cloud.controller(desk).lastPlan;
-		if (!plan) return;
-		const records = readDowntime(cloud.kv, plan);
-		// The command gives no percentage then.
-		if (records.some(({ is_incomplete }) => is_incomplete)) return;
-		const periods = [...downPeriodsIn(records), ...records.flatMap(cutOffPeriodsOf)];
-		const span = { since: 0, until: cloud.time.wallTimeMs };
+		const minutesOf = plan && readMinutes(cloud.kv, plan, cloud.time.wallTimeMs);
+		if (!minutesOf) return;
 		for (const vm of world.nova.vms) {
-			const own = periods.filter((period) => period.vm.id === vm.id);
-			const told = availabilityOf(own, null, span, { isComplete: true });
+			const told = minutesOf(vm.id);
 			const certain = told.down_seconds + told.cut_off_seconds + told.planned_seconds;
 			const outages = this.#outages.get(vm) ?? [];
 			const sumOf = (some: typeof outages) => some.reduce((sum, { seconds }) => sum + seconds, 0);
-			// The manual says that a shorter loss of a network is not counted.
 			const counted = outages.filter(
 				({ isCutOff, seconds }) => !isCutOff || seconds > minLossSeconds + toleranceSeconds,
 			);
