@@ -6,7 +6,7 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import { isEvacuating } from '../../model/incident.ts';
+import { isEvacuating, proofSourceOf } from '../../model/incident.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type Stored, type World } from '../../model/world.ts';
@@ -45,12 +45,15 @@ export function recoverOf(host: string, { recover, incidents }: Stored): HostOve
 
 /**
  * Hosts may have to be reported one by one, which for a rack takes hours. So an order stays valid for a host that
- * is proven off, as long as hosts are being evacuated that were ordered with it, or at about that time. Such an
+ * its BMC has proven off, as long as hosts are being evacuated that were ordered with it, or at about that time. Such an
  * order must cut no power, because somebody may have switched the host on for its repair.
  */
 function isBeingWorkedOff({ at }: HostOverride, host: string, { stored, now }: World): boolean {
-	const { proven_at, power, doubt } = stored.incidents[host]?.value.fencing ?? {};
-	if (proven_at === undefined || power === 'on' || doubt !== undefined) return false;
+	const incident = stored.incidents[host]?.value;
+	const { power, doubt } = incident?.fencing ?? {};
+	// Nothing checks an operator's word again, so it must not last longer (I10).
+	if (!incident || proofSourceOf(incident) !== 'bmc' || power === 'on' || doubt !== undefined)
+		return false;
 	const isNear = (a: number | undefined, b: number) =>
 		a !== undefined && Math.abs(a - b) < timersMs.recoverLifetime;
 	return Object.values(stored.incidents).some(
