@@ -50,10 +50,10 @@ export function recoverOf(host: string, { recover, incidents }: Stored): HostOve
  */
 function isBeingWorkedOff({ at }: HostOverride, host: string, { stored, now }: World): boolean {
 	const incident = stored.incidents[host]?.value;
-	const { power, doubt } = incident?.fencing ?? {};
+	const { power, doubt, readings = 0 } = incident?.fencing ?? {};
 	// Nothing checks an operator's word again, so it must not last longer (I10).
-	if (!incident || proofSourceOf(incident) !== 'bmc' || power === 'on' || doubt !== undefined)
-		return false;
+	const isProvenByBmc = readings > 0 && !!incident && proofSourceOf(incident) === 'bmc';
+	if (!isProvenByBmc || power === 'on' || doubt !== undefined) return false;
 	const isNear = (a: number | undefined, b: number) =>
 		a !== undefined && Math.abs(a - b) < timersMs.recoverLifetime;
 	return Object.values(stored.incidents).some(
