@@ -53,7 +53,7 @@ test('status, explain and acknowledge have the step of the page', async () => {
 		hang('n01')(cloud);
 	});
 	const next = page.parts?.next ?? assert.fail();
-	assert.match(next, /recover n01 --power-off --reason "TEXT" --yes$/);
+	assert.match(next, /recover n01 --power-off --keep-disks --reason "TEXT"$/);
 	for (const [command, args] of [
 		[status, ''],
 		[explain, 'n01'],
