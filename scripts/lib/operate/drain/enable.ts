@@ -2,6 +2,7 @@
 
 import { HostmonitorError } from '#core/base/errors.ts';
 import type { DrainRecord } from '#core/model/annotations.ts';
+import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { hasNovaEverAnswered, type Stored } from '#core/model/world.ts';
 import type { Call } from '../../cli/command.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
@@ -39,7 +40,10 @@ function expectedError(error: unknown): HostmonitorError {
  * them meanwhile. The others are not awaited, so that `--clear` releases a failed host at once.
  */
 export async function awaitDrainedHosts(hosts: readonly string[], waiter: Waiter, stored: Stored) {
-	const drained = hosts.filter((host) => isUnfinished(stored.annotations.drains[host]?.value));
+	const drained = hosts.filter(
+		(host) =>
+			isUnfinished(stored.annotations.drains[host]?.value) && downVmsOn(host, stored).length === 0,
+	);
 	if (drained.length === 0) return;
 	const whyAgain = ({ byHost }: ComputeHosts) =>
 		drained.flatMap((name) => {
@@ -73,8 +77,9 @@ export async function enableDrainedHosts(
 		let why = isDisabled ? (host ? whyStaysDisabled(host) : 'Nova does not list it.') : null;
 		if (host && !whyStaysDisabled(host) && !isDryRun) {
 			const enable = async () => {
-				if (isOpen) await noteDrainIsOver(name, host.service.host, drain, waiter);
+				// `status` names a disabled host only while its drain is open.
 				if (isDisabled) await askNova(waiter, (nova) => nova.enable(host.service));
+				if (isOpen) await noteDrainIsOver(name, host.service.host, drain, waiter);
 				return null;
 			};
 			why = await enable().catch((error: unknown) => expectedError(error).message);
