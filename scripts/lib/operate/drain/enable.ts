@@ -2,7 +2,6 @@
 
 import { HostmonitorError } from '#core/base/errors.ts';
 import type { DrainRecord } from '#core/model/annotations.ts';
-import { downVmsOn } from '#core/model/stored-vm-lists.ts';
 import { hasNovaEverAnswered, type Stored } from '#core/model/world.ts';
 import type { Call } from '../../cli/command.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
@@ -40,15 +39,15 @@ function expectedError(error: unknown): HostmonitorError {
  * them meanwhile. The others are not awaited, so that `--clear` releases a failed host at once.
  */
 export async function awaitDrainedHosts(hosts: readonly string[], waiter: Waiter, stored: Stored) {
-	const drained = hosts.filter(
-		(host) =>
-			isUnfinished(stored.annotations.drains[host]?.value) && downVmsOn(host, stored).length === 0,
-	);
+	const drained = hosts.filter((host) => isUnfinished(stored.annotations.drains[host]?.value));
 	if (drained.length === 0) return;
 	const whyAgain = ({ byHost }: ComputeHosts) =>
 		drained.flatMap((name) => {
 			const host = byHost.get(name);
-			const why = host && isDisabledByDrain(host.service) && whyNotBack(host);
+			// The maintenance would keep VMs down that a failure during the drain has left.
+			const { down = 0, unconfirmed = 0 } = host?.report.downVms ?? {};
+			const isAwaited = host && isDisabledByDrain(host.service) && down + unconfirmed === 0;
+			const why = isAwaited && whyNotBack(host);
 			return why ? `${name} ${why}` : [];
 		})[0] ?? null;
 	const read = () => readComputeHosts(waiter.operator, waiter.nova);
