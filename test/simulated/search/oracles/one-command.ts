@@ -32,6 +32,8 @@ export class CommandCount {
 		const outages = [...this.#world.downVms.values()].filter(({ host }) => hosts.includes(host));
 		for (const key of new Set(outages.map(({ host, since }) => `${host}@${since}`))) {
 			const first = this.#commands.get(key);
+			// The VMs whose disks are kept need a command of their own.
+			if (first?.includes('--keep-disks') && words[0] === 'restart-vms') continue;
 			if (first) this.#verdicts.judge('bad-advice/second-command', `${first}, and then ${line}`);
 			else this.#commands.set(key, line);
 		}
