@@ -89,7 +89,7 @@ export function testAutoEvacuations(
 		await lab.holdRebuilds('s2');
 		await failWithoutRoom(lab);
 		await lab.setRoom(['s2']);
-		await lab.until('a rebuild', async () => (await lab.readEvacuations()).at(-1)?.to === 's2');
+		await lab.until('a rebuild', () => lab.hasHangingRebuild('s2'));
 		await lab.crash('s2');
 		await lab.setRoom(['s1']);
 		await untilAllClear(lab);

@@ -86,7 +86,7 @@ export function testFailedEvacuations(
 		await lab.setRoom(['s3']);
 		await lab.holdRebuilds('s3');
 		await lab.run('restart-vms', [], /Evacuating/);
-		await untilRecord(lab, 2, 'pre-migrating');
+		await lab.until('a rebuild', () => lab.hasHangingRebuild('s3'));
 		await lab.crash('s3');
 		await lab.setRoom(['s2']);
 		await lab.until('restart-vms', async () => (await lab.run('restart-vms')).ok);

@@ -265,6 +265,10 @@ export async function openLab(host: string, setup = fortyVms): Promise<RealLab> 
 				for (const file of files) rmSync(file);
 			};
 		},
+		hasHangingRebuild: async (spare) =>
+			(await readVms(openstack, host, spares)).some(({ id }) =>
+				existsSync(site.path('state', spare, 'hanging', id)),
+			),
 		destroyGuest: async (name, spare) =>
 			void site.write(`state/${spare}/guests/${(await find(name)).id}`, shutDown),
 		readStatuses: async () =>

@@ -161,6 +161,8 @@ export async function openLab(host: string, setup = fortyVms): Promise<Simulated
 			for (const { id } of nova.vms) nova.heldRebuilds.add(`${id} ${spare}`);
 			return () => nova.heldRebuilds.clear();
 		},
+		hasHangingRebuild: async (spare) =>
+			nova.evacuations.some(({ to, status }) => to === spare && status === 'pre-migrating'),
 		destroyGuest: async (name, spare) => void find(name).copies.delete(spare),
 		readStatuses: async () => rowsOfHost().map(({ status }) => status),
 		expireNotification: async () => engine.expireLost(rowsOfHost()),
