@@ -45,7 +45,7 @@ describe('with evacuate_vms: auto on three controllers', { concurrency: true }, 
 	test('an alert names the engine that is down, a long wait for room ends, and a VM that hangs holds no other', async (t) => {
 		const lab = await openHostWithVms('n1', 2);
 		await lab.crash();
-		await untilPageSays(lab, /the engine that retries is probably down/).finally(
+		await untilPageSays(lab, /retry is overdue.*check masakari-engine/).finally(
 			lab.real.openstack.service('masakari-engine').start,
 		);
 		// Masakari makes four attempts. After three of hostmonitor's, its pause is at its longest.
