@@ -58,11 +58,17 @@ export function judgeEnding(world: World, verdicts: Verdicts, findings: readonly
 			'disabled-by-an-operator': () => history('disabled-by-hand', host).was(),
 		});
 	const alarms = [...findings.filter(({ level }) => level === 2), ...standingAlarms(world)];
-	const hasUnmarkedVmDown = [...world.downVms].some(
-		([vm, { host }]) => isUnmarked(world, vm) && awaitsRepair(world, host),
-	);
-	for (const { code, text } of alarms)
-		verdicts.judge('bad-advice/open-alarm', `[${code}] ${text}`, {
-			'unmarked-vm': () => code === 'host-reported' && hasUnmarkedVmDown,
+	const awaited = [...world.downVms]
+		.filter(([vm, { host }]) => isUnmarked(world, vm) && awaitsRepair(world, host))
+		.map(([, { host }]) => host);
+	for (const alarm of alarms)
+		verdicts.judge('bad-advice/open-alarm', `[${alarm.code}] ${alarm.text}`, {
+			// The alert of a group stands for as long as a VM of one of its hosts is down.
+			'unmarked-vm': () =>
+				awaited.some(
+					(host) =>
+						alarm.code === 'host-reported' ||
+						('mail' in alarm && alarm.hosts.length > 1 && alarm.hosts.includes(host)),
+				),
 		});
 }
