@@ -1,17 +1,26 @@
-/** `drain` on the real Nova: a patch run of three hosts, and two drains that break off. */
+/** `drain` on the real Nova: a patch run of five hosts, and two drains that break off. */
 
 import assert from 'node:assert/strict';
 import { mkdirSync, rmSync } from 'node:fs';
 import { test } from 'node:test';
 import { readText } from '#test/support/repository.ts';
-import { pagesOf, readGuests, untilAllClear, untilPage, untilState, withVms } from './full-host.ts';
+import {
+	pagesOf,
+	readGuests,
+	untilAllClear,
+	untilBooted,
+	untilPage,
+	untilState,
+	withVms,
+} from './full-host.ts';
 import type { LabSetup } from './lab.ts';
 import { runPrintedRepair, runStep } from './migrations.ts';
 import { openLab, type RealLab } from './real-lab.ts';
+import { createServerGroup } from './real-steps.ts';
 
-const sources = ['n1', 'n2', 'n3'];
+const sources = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const setup: LabSetup = {
-	sources: [...sources, 'n4', 'n5'],
+	sources: [...sources, 'n6', 'n7'],
 	spares: ['s1'],
 	masakariWaitSeconds: 1,
 	moveTimeoutSeconds: 90,
@@ -19,62 +28,88 @@ const setup: LabSetup = {
 	migratesVms: true,
 };
 
-/** Shuts the host down cleanly, so that its agents leave their clusters, and boots it. */
-async function reboot(lab: RealLab): Promise<void> {
+/** Shuts the host down cleanly, so that its agents leave their clusters. Fails if that would harm a VM. */
+async function shutDown(lab: RealLab): Promise<void> {
 	const { cloud, openstack } = lab.real;
+	const unfinished = `select uuid, status from migrations
+		where source_compute = '${lab.host}' and status not in ('completed', 'error', 'failed')`;
+	assert.ok(!(await readGuests(lab)).includes(lab.host), `a VM runs on ${lab.host}`);
+	assert.deepEqual(await openstack.sql('nova', unfinished), []);
 	await cloud.host(lab.host).leave();
 	await openstack.service(`nova-compute-${lab.host}`).kill();
-	await lab.start();
 }
 
-test('three hosts are patched with drain and maintenance --clear, no VM moves twice, and no alert comes', async (t) => {
-	const labs: RealLab[] = [];
-	for (const host of sources) labs.push(await withVms(openLab(host, setup), 3));
-	const [lab = assert.fail()] = labs;
+test('a script patches five hosts by exit codes alone, while one VM cannot move and nova-api restarts', async (t) => {
+	const labs = await Promise.all(sources.map((host) => withVms(openLab(host, setup), 2)));
+	const [n1, n2, n3, n4, n5] = labs;
+	assert.ok(n1 && n2 && n3 && n4 && n5);
+	const { openstack } = n1.real;
+	// Only s1 has room, so the second of these twins finds no host.
+	const serverGroup = await createServerGroup(n1.real, 'anti-affinity');
+	for (const lab of [n2, n3]) {
+		await lab.createVms('twin', 'bank', 1, { serverGroup });
+		await untilBooted(lab, 3);
+	}
+	await n1.request('db-2', 'stop');
+	await untilState(n1, 'db-2', 'stopped');
+	for (const lab of labs) await lab.setRoom(['s1']);
+
 	const run = async (...argv: string[]) => {
-		const result = await lab.hostmonitor(...argv);
-		t.diagnostic(`hostmonitor ${argv.join(' ')}\n${result.text}`);
+		const result = await n1.hostmonitor(...argv);
+		t.diagnostic(`hostmonitor ${argv.join(' ')}: ${result.ok ? 'ok' : 'failed'}\n${result.text}`);
 		return result;
 	};
-	const readAllGuests = async (of = labs) => (await Promise.all(of.map(readGuests))).flat();
-	const readMoves = () =>
-		lab.real.openstack.sql(
-			'nova',
-			"select count(*) from migrations where status = 'completed' group by instance_uuid",
-		);
-	await lab.request('db-3', 'stop');
-	await untilState(lab, 'db-3', 'stopped');
+	const rebooted: string[] = [];
+	/** The script of docs/maintenance.md. It returns what `drain` has printed, but does not read it. */
+	async function patch(...batch: RealLab[]): Promise<string> {
+		const hosts = batch.map(({ host }) => host);
+		const { ok, text } = await run('drain', ...hosts, '--reason', 'kernel update', '--yes');
+		const down = ok ? batch : [];
+		await Promise.all(down.map(shutDown));
+		rebooted.push(...down.map(({ host }) => host));
+		const [cleared] = await Promise.all([
+			run('maintenance', '--clear', ...hosts),
+			...down.map((lab) => lab.start()),
+		]);
+		assert.ok(cleared.ok, cleared.text);
+		return text;
+	}
 
-	// No other host has the trait that these VMs need.
-	const withoutRoom = await run('drain', 'n1', '--reason', 'kernel update', '--yes');
-	assert.equal(withoutRoom.ok, false);
-	assert.match(withoutRoom.text, /db-1 .* stays: No valid host was found/);
+	await patch(n1, n2);
+	const withTwin = await patch(n3);
+	const copying = await n4.holdStep('db-1', 'copy-memory');
+	const restartApi = async () => {
+		await n4.until('a migration', copying.isReached);
+		await openstack.service('nova-api').restart();
+		copying.release();
+	};
+	await Promise.all([patch(n4, n5), restartApi()]);
+	assert.deepEqual(rebooted, ['n1', 'n2', 'n4', 'n5']);
+	assert.deepEqual(await readGuests(n3), ['s1', 's1', 'n3']);
+	assert.match(withTwin, /twin .* stays: No valid host was found.*`openstack server stop /s);
 
-	for (const one of labs) await one.setRoom(['s1']);
-	assert.ok((await run('drain', ...sources, '--reason', 'kernel update', '--yes')).ok);
-	assert.deepEqual((await readAllGuests()).sort(), ['', ...Array(8).fill('s1')]);
-	assert.match((await run('hosts')).text, /^n2 .* 0 +disabled .*^s1 .* 8 +enabled /ms);
-
-	await Promise.all(labs.map(reboot));
-	await lab.until(
-		'the hosts in service',
-		async () => (await run('maintenance', '--clear', ...sources)).ok,
-	);
-	for (const host of sources) assert.ok((await lab.readFlags(host)).isEnabled, host);
-	assert.deepEqual((await readMoves()).flat(), Array(8).fill('1'));
+	await n3.request('twin', 'stop');
+	await untilState(n3, 'twin', 'stopped');
+	await patch(n3);
+	assert.deepEqual(rebooted.toSorted(), sources);
+	for (const host of sources) assert.ok((await n1.readFlags(host)).isEnabled, host);
+	const guests = (await Promise.all(labs.map(readGuests))).flat();
+	assert.deepEqual(guests.sort(), ['', '', ...Array(10).fill('s1')]);
+	const moves = "select count(*) from migrations where status = 'completed' group by instance_uuid";
+	assert.deepEqual((await openstack.sql('nova', moves)).flat(), Array(10).fill('1'));
 
 	assert.ok((await run('maintenance', '--clear', 'n2', '--move-back')).ok);
-	assert.deepEqual(await readAllGuests(labs.slice(1, 2)), ['n2', 'n2', 'n2']);
+	assert.deepEqual(await readGuests(n2), ['n2', 'n2', 'n2']);
 	assert.deepEqual(
-		lab.readAllEvents().filter(({ level }) => level !== 'info'),
+		n1.readAllEvents().filter(({ level }) => level !== 'info'),
 		[],
 	);
 });
 
 test('a VM that a rolled-back migration has left in ERROR is moved after the reset that drain prints', async () => {
-	const lab = await withVms(openLab('n4', setup));
+	const lab = await withVms(openLab('n6', setup));
 	const [{ site }, [{ id } = assert.fail()]] = [lab.real.openstack, await lab.readVms()];
-	const drain = () => lab.hostmonitor('drain', 'n4', '--reason', 'kernel update', '--yes');
+	const drain = () => lab.hostmonitor('drain', 'n6', '--reason', 'kernel update', '--yes');
 	await lab.setRoom(['s1']);
 	mkdirSync(site.path('state', 'failing-migrations'), { recursive: true });
 	const failure = site.write(`state/failing-migrations/${id}`, '');
@@ -83,7 +118,7 @@ test('a VM that a rolled-back migration has left in ERROR is moved after the res
 	// The first run may have ended before Nova has stored that state.
 	await untilState(lab, 'db', 'error');
 	const { ok, text } = await drain();
-	assert.deepEqual([ok, await readGuests(lab)], [false, ['n4']]);
+	assert.deepEqual([ok, await readGuests(lab)], [false, ['n6']]);
 	await runPrintedRepair(text, lab);
 	const again = await drain();
 	assert.ok(again.ok, `${text}\n${again.text}`);
@@ -91,11 +126,11 @@ test('a VM that a rolled-back migration has left in ERROR is moved after the res
 });
 
 test('if the power is cut during a drain, one page gives each VM one guest and one attachment', async (t) => {
-	const lab = await withVms(openLab('n5', setup), 3);
+	const lab = await withVms(openLab('n7', setup), 3);
 	const names = (await lab.readVms()).map(({ name }) => name);
 	await lab.setRoom(['s1']);
 	const holds = await Promise.all(names.map((name) => lab.holdStep(name, 'copy-memory')));
-	const draining = lab.hostmonitor('drain', 'n5', '--reason', 'kernel update', '--yes');
+	const draining = lab.hostmonitor('drain', 'n7', '--reason', 'kernel update', '--yes');
 	await lab.until('a migration', () => holds.some(({ isReached }) => isReached()));
 	await lab.crash();
 	assert.equal((await draining).ok, false);
@@ -109,11 +144,11 @@ test('if the power is cut during a drain, one page gives each VM one guest and o
 	// The last step of "Remove a host" in docs/hosts.md.
 	const remove = () =>
 		lab.openstack(
-			'openstack compute service delete $(openstack compute service list --host n5 -f value -c ID)',
+			'openstack compute service delete $(openstack compute service list --host n7 -f value -c ID)',
 		);
 	assert.match((await remove()).text, /in-progress migrations/);
 	const [update = assert.fail()] = /UPDATE migrations [^`]*/.exec(readText('docs/hosts.md')) ?? [];
-	await lab.real.openstack.sql('nova', update.replace('HOST', 'n5'));
+	await lab.real.openstack.sql('nova', update.replace('HOST', 'n7'));
 	const removal = await remove();
 	assert.ok(removal.ok, removal.text);
 });
