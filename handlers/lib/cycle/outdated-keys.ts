@@ -8,6 +8,7 @@ import { evaluateHost } from '../decide/host/evaluate.ts';
 import { awaitsNotification } from '../decide/host/state.ts';
 import { lastClosedIncident } from '../decide/incident/return-to-service.ts';
 import type { AnnotationId, AnnotationKind, AnnotationValues } from '../model/annotations.ts';
+import { moveBackWindowMs } from '../model/drain.ts';
 import type { Entry } from '../model/kv.ts';
 import { longestStormHoldMs } from '../model/settings.ts';
 import { vmListOf } from '../model/stored-vm-lists.ts';
@@ -96,7 +97,11 @@ export function outdatedAnnotations(world: World): AnnotationId[] {
 			'maintenance-vms',
 			(_, host) => evaluateHost(host, world).maintenance !== null,
 		),
-		...outdatedOfKind('drains', (_, host) => !stored.annotations.forgotten[host]),
+		...outdatedOfKind(
+			'drains',
+			({ ended_at = now }, host) =>
+				now - ended_at < moveBackWindowMs && !stored.annotations.forgotten[host],
+		),
 		// An operator's declaration that the host is off. The command writes it just before its
 		// `recover` override, so a new one is kept even without that override.
 		...outdatedOfKind(

@@ -13,6 +13,9 @@ export const drainReasonOf = (user: string, why: string): string =>
 export const isDrainReason = (reason: string | null): boolean =>
 	reason?.startsWith(reasonPrefix) === true;
 
+/** `--move-back` can be added in a later run. After this time, a drain is taken to be earlier work. */
+export const moveBackWindowMs = 7 * 86_400_000;
+
 interface NetworkRoles {
 	readonly heartbeatNetwork?: string | undefined;
 	readonly storagePaths?: StoragePaths | undefined;

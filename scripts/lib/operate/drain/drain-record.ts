@@ -3,48 +3,40 @@
  * records show neither who has asked for them nor why. If the key is lost, `--move-back` moves nothing.
  */
 
+import type { EpochMs } from '#core/base/time.ts';
 import { updateAnnotation } from '#core/kv/store.ts';
 import type { DrainRecord } from '#core/model/annotations.ts';
+import { moveBackWindowMs } from '#core/model/drain.ts';
 import type { ComputeService } from '#core/model/openstack.ts';
 
 import { askNova, patiently, type Waiter } from './patience.ts';
 
-/** The ids grow within a cell, and so need no clock. */
-async function readLastRecordId(name: string, waiter: Waiter): Promise<number> {
-	const records = await askNova(waiter, (nova) => nova.readMigrations({ host: name }));
-	return records.reduce((last, { id }) => Math.max(last, id), 0);
-}
-
 /** A run on a host that is still disabled continues its drain. So this comes before the host is disabled. */
 export async function noteRunBegins(host: string, service: ComputeService, waiter: Waiter) {
-	const lastId = await readLastRecordId(service.host, waiter);
+	const { kv, clock } = waiter.operator;
+	const earlier = await askNova(waiter, (nova) => nova.readMigrations({ host: service.host }));
+	// The ids grow within a cell, and so need no clock.
+	const after_record = earlier.reduce((last, { id }) => Math.max(last, id), 0);
 	await patiently(waiter, () =>
-		updateAnnotation(waiter.operator.kv, 'drains', host, (before) => {
-			const goesOn = before && before.ended_at === undefined && !service.isEnabled;
-			return { version: 1, after_record: goesOn ? before.after_record : lastId };
+		updateAnnotation(kv, 'drains', host, (before) => {
+			const at = clock.now();
+			const isOpen = before && before.ended_at === undefined && at - before.at < moveBackWindowMs;
+			return isOpen && !service.isEnabled
+				? { ...before, at }
+				: { version: 1, after_record, records: [], at };
 		}),
 	);
 }
 
-export async function noteRunEnds(host: string, name: string, waiter: Waiter) {
-	const last_record = await readLastRecordId(name, waiter);
-	await patiently(waiter, () =>
-		updateAnnotation(waiter.operator.kv, 'drains', host, (before) => ({
-			...(before ?? { version: 1, after_record: last_record }),
-			last_record,
-		})),
-	);
+/** A colleague may migrate VMs away from the same host, during a run or between two. So each of ours is noted. */
+export async function noteMigration(host: string, record: number, waiter: Waiter) {
+	const { kv, clock } = waiter.operator;
+	const withRecord = (before: DrainRecord | null) =>
+		before && { ...before, records: [...before.records, record], at: clock.now() };
+	await patiently(waiter, () => updateAnnotation(kv, 'drains', host, withRecord));
 }
 
-/** A run that was killed has not noted its end, so that is made up for. */
-export async function noteDrainIsOver(
-	host: string,
-	name: string,
-	drain: DrainRecord,
-	waiter: Waiter,
-) {
-	const { kv, clock } = waiter.operator;
-	const last_record = drain.last_record ?? (await readLastRecordId(name, waiter));
-	const ended = { ...drain, last_record, ended_at: clock.now() };
-	await patiently(waiter, () => updateAnnotation(kv, 'drains', host, () => ended));
+export async function noteDrainIsOver(host: string, ended_at: EpochMs, waiter: Waiter) {
+	const withEnd = (before: DrainRecord | null) => before && { ...before, ended_at };
+	await patiently(waiter, () => updateAnnotation(waiter.operator.kv, 'drains', host, withEnd));
 }

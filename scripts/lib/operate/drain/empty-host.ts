@@ -19,6 +19,7 @@ import {
 	smallestFirst,
 } from './decide/moves.ts';
 import { type ComputeHosts, schedulingObstaclesOf, sourceObstacleOf } from './decide/obstacles.ts';
+import { noteMigration } from './drain-record.ts';
 import {
 	awaitMigrationsFrom,
 	isStopping,
@@ -51,6 +52,7 @@ async function migrateAll(source: Source, order: Order, migrator: Migrator) {
 		const [obstacle = null] = schedulingObstaclesOf(order.hosts, all);
 		return obstacleOf(source.host, order, all) ?? obstacle;
 	};
+	const onRecord = (id: number) => noteMigration(source.host, id, migrator);
 	for (const tried = new Set<string>(); ;) {
 		await awaitMigrationsFrom(source, migrator);
 		const vms = await askNova(migrator, (nova) => readAllVms(source.name, nova));
@@ -59,7 +61,7 @@ async function migrateAll(source: Source, order: Order, migrator: Migrator) {
 		if (due.length === 0) return vms;
 		const total = tried.size + due.length;
 		for (const vm of due) {
-			const outcome = await migrate({ vm, source, to: null, obstacleIn }, migrator);
+			const outcome = await migrate({ vm, source, to: null, obstacleIn, onRecord }, migrator);
 			if (outcome?.kind === 'hindered') throw new InputError(outcome.why);
 			if (!outcome) return null;
 			tried.add(vm.id);

@@ -7,6 +7,7 @@ import type { Call } from '../../cli/command.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
 import {
 	type ComputeHosts,
+	endOfDrain,
 	isDisabledByDrain,
 	whyNotBack,
 	whyStaysDisabled,
@@ -78,7 +79,8 @@ export async function enableDrainedHosts(
 			const enable = async () => {
 				// `status` names a disabled host only while its drain is open.
 				if (isDisabled) await askNova(waiter, (nova) => nova.enable(host.service));
-				if (isOpen) await noteDrainIsOver(name, host.service.host, drain, waiter);
+				if (isOpen)
+					await noteDrainIsOver(name, endOfDrain(drain, host.service, all.world.now), waiter);
 				return null;
 			};
 			why = await enable().catch((error: unknown) => expectedError(error).message);

@@ -14,7 +14,12 @@ import {
 	smallestFirst,
 	wasMovedSince,
 } from './decide/moves.ts';
-import { type ComputeHosts, destinationObstacleOf, sourceObstacleOf } from './decide/obstacles.ts';
+import {
+	type ComputeHosts,
+	destinationObstacleOf,
+	endOfDrain,
+	sourceObstacleOf,
+} from './decide/obstacles.ts';
 import {
 	endOfRun,
 	forEachHost,
@@ -94,14 +99,15 @@ export async function moveBack(
 	const count = { due: 0, back: 0, unfitHosts: 0 };
 
 	await forEachHost(hosts, migrator, async (host) => {
-		const to = all.byHost.get(host)?.service.host;
+		const service = all.byHost.get(host)?.service;
 		// A dry run has not returned the host to service.
-		const unfit = isDryRun && to ? null : destinationObstacleOf(host, all);
-		if (unfit || !to) {
+		const unfit = isDryRun && service ? null : destinationObstacleOf(host, all);
+		if (unfit || !service) {
 			count.unfitHosts++;
 			return print(`No VM is moved back: ${unfit}`);
 		}
-		const drain = all.world.stored.annotations.drains[host]?.value;
+		const [to, last] = [service.host, all.world.stored.annotations.drains[host]?.value];
+		const drain = last && endOfDrain(last, service, clock.now()) >= since ? last : undefined;
 		const { due, movedSince, atOrigin } = await readFormerVms(to, drain, since, migrator);
 		count.due += due.length;
 		for (const vm of movedSince) print(`${host}: ${vmText(vm)} stays: it has been moved since`);

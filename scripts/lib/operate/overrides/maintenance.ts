@@ -3,6 +3,7 @@
 import { UsageError } from '#core/base/errors.ts';
 import { readStored } from '#core/kv/store.ts';
 import { nameListText, shellQuote } from '#core/messages/text.ts';
+import { moveBackWindowMs } from '#core/model/drain.ts';
 import type { HostOverride, Override } from '#core/model/kv.ts';
 import { valueWith } from '#core/model/maintenances.ts';
 import { hostsInKv, isInForce, isSameJson, type Stored } from '#core/model/world.ts';
@@ -76,9 +77,6 @@ async function askToEnd(toEnd: MaintenancesByHost, call: Call): Promise<void> {
 		refusal: `${list}\nNothing was changed. ${condition}, add --yes`,
 	});
 }
-
-/** `--move-back` can be added in a later run. After this time, a `--clear` is taken to end other work. */
-const moveBackWindowMs = 7 * 86_400_000;
 
 /**
  * Ends the operator's own maintenance of each host. If a host has only those of colleagues, they are

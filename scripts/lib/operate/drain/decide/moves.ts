@@ -2,6 +2,7 @@
 
 import type { EpochMs } from '#core/base/time.ts';
 import type { DrainRecord } from '#core/model/annotations.ts';
+import { moveBackWindowMs } from '#core/model/drain.ts';
 import { hasArrived, hasMoveFailed, hasNotBegun, isRolledBack } from '#core/model/migration.ts';
 import type { Migration, Vm } from '#core/model/openstack.ts';
 import { runsInError } from '#core/model/vm-condition.ts';
@@ -78,8 +79,8 @@ function ofLastOutage(evacuations: readonly Migration[]): Migration[] {
 }
 
 /**
- * Returns the records by which the host's last drain or evacuation has moved its VMs, unless that has ended before
- * `since`. A drain that a failure has interrupted counts along with the evacuation. `records` are the host's, newest first.
+ * Returns the records by which the host's last drain or evacuation has moved its VMs, unless that evacuation has ended
+ * before `since`. A drain that a failure has interrupted counts along with the evacuation. `records` are the host's, newest first.
  */
 export function lastDeparturesFrom(
 	host: string,
@@ -87,20 +88,19 @@ export function lastDeparturesFrom(
 	drain: DrainRecord | undefined,
 	since: EpochMs,
 ): Migration[] {
-	const { after_record = 0, last_record = Infinity, ended_at } = drain ?? {};
+	const { after_record = 0, records: own = [], at = 0, ended_at } = drain ?? {};
 	// The source may never complete the record of a VM that has moved.
 	const departures = records.filter(
 		(one) => one.from === host && one.id > after_record && !hasMoveFailed(one),
 	);
 	const evacuations = departures.filter((one) => one.type === 'evacuation' && hasArrived(one));
 	const [evacuated, [newest]] = [ofLastOutage(evacuations), evacuations];
-	if ((newest ? (newest.updatedAt ?? 0) : (ended_at ?? Infinity)) < since) return [];
-	const isInterrupted = ended_at === undefined && evacuated.length === evacuations.length;
-	const lastId = Math.min(last_record, newest?.id ?? Infinity);
-	const drained =
-		drain && (!newest || isInterrupted)
-			? departures.filter(({ type, id }) => type === 'live-migration' && id <= lastId)
-			: [];
+	if (newest && (newest.updatedAt ?? 0) < since) return [];
+	const isInterrupted =
+		ended_at === undefined &&
+		evacuated.length === evacuations.length &&
+		(newest?.createdAt ?? 0) - at < moveBackWindowMs;
+	const drained = !newest || isInterrupted ? departures.filter(({ id }) => own.includes(id)) : [];
 	return [...new Map([...evacuated, ...drained].toReversed().map((one) => [one.vm, one])).values()];
 }
 

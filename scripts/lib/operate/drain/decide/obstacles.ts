@@ -5,7 +5,9 @@
 
 import { isLinkFinding } from '#checks/report/findings/hosts/link-findings.ts';
 import type { HostReport } from '#checks/report/status/host-report.ts';
+import type { EpochMs } from '#core/base/time.ts';
 import { fixes, nameListText, networksText } from '#core/messages/text.ts';
+import type { DrainRecord } from '#core/model/annotations.ts';
 import { isDrainReason, networksThatStopMigration } from '#core/model/drain.ts';
 import { stallsTcp } from '#core/model/links.ts';
 import { type ComputeService, isSchedulable } from '#core/model/openstack.ts';
@@ -100,6 +102,10 @@ export function destinationObstacleOf(name: string, hosts: ComputeHosts): string
 
 export const isDisabledByDrain = ({ isEnabled, disabledReason }: ComputeService): boolean =>
 	!isEnabled && isDrainReason(disabledReason);
+
+/** If anybody else has enabled the host, nobody has noted when. That drain counts as over since its last step. */
+export const endOfDrain = (drain: DrainRecord, service: ComputeService, now: EpochMs): EpochMs =>
+	drain.ended_at ?? (service.isEnabled ? drain.at : now);
 
 const hasFailedSinceDrain = ({ report, service }: ComputeHost): boolean =>
 	!!report.facts.incident || service.isForcedDown || report.stage === 'back, but out of service';
