@@ -9,7 +9,7 @@ import { putAnnotation } from '../../kv/store.ts';
 import type { ComputeService } from '../../model/openstack.ts';
 import { fromRandomStart, mapWithLimit, maxParallelRequests } from '../../model/selection.ts';
 import { vmListOf, vmLists } from '../../model/stored-vm-lists.ts';
-import { movedVmsOf } from '../../model/vm-list.ts';
+import { awaitsListing, movedVmsOf } from '../../model/vm-list.ts';
 import type { Stored } from '../../model/world.ts';
 import { readAllVms } from '../../observe/nova.ts';
 
@@ -25,7 +25,11 @@ export async function noteVmsInMaintenance(
 	stored: Stored,
 	context: Pick<Context, 'kv' | 'nova' | 'clock'>,
 ): Promise<void> {
-	const unnoted = services.filter(([host]) => !stored.annotations['maintenance-vms'][host]);
+	const unnoted = services.filter(([host]) => {
+		// Until an outage's VMs are listed, those that it has stopped look like those that their owners have.
+		const list = vmListOf(host, stored);
+		return !stored.annotations['maintenance-vms'][host] && !(list && awaitsListing(list));
+	});
 	const due = fromRandomStart(maxHostsAtOnce, unnoted, context.clock.random).slice(
 		0,
 		maxHostsAtOnce,
