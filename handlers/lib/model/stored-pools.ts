@@ -1,7 +1,7 @@
 /** What the record of Cinder's pools shows at a given time. `decide/fencing/cinder-pools.ts` says how it is kept. */
 
 import type { EpochMs } from '../base/time.ts';
-import { backendOf, cinderPoolsKey, type PoolsDoubt } from './cinder.ts';
+import { backendOf, type CinderPools, cinderPoolsKey, type PoolsDoubt } from './cinder.ts';
 import type { Cause } from './hold.ts';
 import { mayBeOneHost } from './names.ts';
 import { needsPools } from './settings.ts';
@@ -51,12 +51,17 @@ export const werePoolsListed = ({ annotations }: World['stored']): boolean =>
  * The cause of the gate `disks` for a host that serves volumes, or that has the service of a backend of unknown
  * kind. While Cinder has shown no backend, it holds no host.
  */
-export function servedVolumesHold(
-	{ host }: Pick<HostFacts, 'host'>,
-	{ settings, stored, masakari }: World,
+export function servedVolumesHold({ host }: Pick<HostFacts, 'host'>, world: World): Cause | null {
+	const record = world.stored.annotations.pools[cinderPoolsKey]?.value;
+	return record && needsPools(world.settings) ? servedVolumesIn(record, host, world) : null;
+}
+
+/** The same by any record of the pools. */
+export function servedVolumesIn(
+	record: CinderPools,
+	host: string,
+	{ masakari }: World,
 ): Cause | null {
-	const record = stored.annotations.pools[cinderPoolsKey]?.value;
-	if (record === undefined || !needsPools(settings)) return null;
 	const inNova = (masakari?.ok && masakari.hosts.get(host)?.name.toLowerCase()) || host;
 	// One name may have a domain that the other lacks. In doubt a host is held.
 	const isHost = (name = '') => [host, inNova].some((own) => mayBeOneHost(own, name.toLowerCase()));

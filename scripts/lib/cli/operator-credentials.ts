@@ -1,8 +1,10 @@
 /** The operator's own OpenStack credentials, for what the monitor's credentials may not do. */
 
 import { ConfigError, UsageError } from '#core/base/errors.ts';
+import type { Context } from '#core/context.ts';
 import { orNullOnError } from '#core/io/failures.ts';
 import { openAuthorize } from '#core/io/openstack/authorize.ts';
+import { readPools } from '#core/io/openstack/cinder-client.ts';
 import { loadCloud } from '#core/io/openstack/credentials.ts';
 import { type Nova, openNova } from '#core/io/openstack/nova-client.ts';
 import { noTokenFile } from '#core/io/openstack/token-file.ts';
@@ -73,8 +75,11 @@ export async function isSameNova(own: Nova, monitor: Nova | null): Promise<boole
 	return found.value.some(({ id, host }) => hostsById.get(id) === host);
 }
 
-/** Nova with the operator's rights, and the ports and volumes of its region. */
-export type OperatorNova = Nova & { readonly readBindings: ReadBindings };
+/** Nova with the operator's rights, and the ports, volumes and pools of its region. */
+export type OperatorNova = Nova & { readonly readBindings: ReadBindings } & Pick<
+		Context,
+		'readPools'
+	>;
 
 /** Logs in. If the credentials name no region, and the catalog has several, it takes the monitor's. */
 async function logInToNova(
@@ -83,7 +88,12 @@ async function logInToNova(
 	signal: AbortSignal,
 ): Promise<OperatorNova> {
 	const { authorize, nova } = openNovaOf(cloud, signal);
-	if ((await authorize()).nova) return { ...nova, readBindings: openBindingsReader(cloud, signal) };
+	if ((await authorize()).nova)
+		return {
+			...nova,
+			readBindings: openBindingsReader(cloud, signal),
+			readPools: () => readPools(authorize, signal),
+		};
 	if (region && !cloud.region) return await logInToNova({ ...cloud, region }, region, signal);
 	throw new ConfigError(
 		`your credentials find no single Nova in ${placeText(cloud)}. Check OS_REGION_NAME, OS_INTERFACE and OS_PROJECT_NAME`,

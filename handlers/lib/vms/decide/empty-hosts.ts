@@ -10,6 +10,7 @@ import { isOutOfService } from '../../decide/host/out-of-service.ts';
 import { isUpNowhere } from '../../model/health.ts';
 import type { Incident, VmCount } from '../../model/incident.ts';
 import { isSchedulable } from '../../model/openstack.ts';
+import { servedVolumesHold } from '../../model/stored-pools.ts';
 import { downVmsOn, vmListOf, vmsRunningBefore } from '../../model/stored-vm-lists.ts';
 import type { HostState } from '../../model/view.ts';
 import { movedVmsOf, showsEmptyHost, type VmList } from '../../model/vm-list.ts';
@@ -24,12 +25,14 @@ function mayHaveNewVms({ host, vector }: HostFacts, list: VmList, { services }: 
 	return !service || isSchedulable(service);
 }
 
-/** Whether the host has no VM that should run, and gets none. */
+/** Whether the host has no VM that should run, gets none, and serves no volumes. */
 export function isEmptyHost(facts: HostFacts, world: World): boolean {
 	const { host, incident } = facts;
 	// No VM joins the list of a reported host, so that list holds only until the host is enabled again.
 	if (incident?.state === 'notified')
 		return !!incident.vms && isOutOfService(host, world) && !isEnabledInNova(host, world);
+	// VMs on any host may have their disks there.
+	if (servedVolumesHold(facts, world)) return false;
 	if (isOutOfService(host, world) || isDrained(host, world.stored)) return true;
 	const list = vmListOf(host, world.stored);
 	return !!list && showsEmptyHost(list) && !mayHaveNewVms(facts, list, world);
