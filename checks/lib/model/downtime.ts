@@ -74,7 +74,7 @@ export const downtimeRecordShape = shape.kvValue({
 	planned_until: shape.optional(shape.epochMs),
 	/** The host may never have stopped. */
 	is_doubtful: shape.optional(shape.boolean),
-	/** With `is_doubtful`: it was up on one network, and down on one that its VMs need, such as that of their disks. */
+	/** It was up on one network, and down on one that its VMs need, such as that of their disks. That counts with `is_doubtful`. */
 	lacked_network: shape.optional(shape.boolean),
 	/** Masakari was notified. */
 	is_reported: shape.optional(shape.boolean),
@@ -110,6 +110,10 @@ export const downtimeIndexShape = shape.kvValue({
 	complete_from: shape.epochMs,
 	/** The same without the uncertain and the cut-off minutes, whose records are deleted first. */
 	stops_complete_from: shape.epochMs,
+	/** The times in which no controller could observe the hosts, oldest first. Any VM may have been down in them. */
+	unobserved: shape.optional(
+		shape.listOf(shape.object({ since: shape.epochMs, until: shape.epochMs })),
+	),
 	/** When a controller last looked at the folder, to within an hour. */
 	inspected_at: shape.epochMs,
 	/** The names of the records that can still change. A name stands here before its record is first written. */

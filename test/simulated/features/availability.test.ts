@@ -175,6 +175,15 @@ const columns: readonly [
 		[0, 10, 0],
 		{ fencing: 'verify', features: ['local-disks'] },
 	],
+	[
+		'those VMs stay cut off if Consul loses their host on all networks for a moment',
+		({ cloud: { networks, time } }) => {
+			networks.cut('n01', time.seconds, time.seconds + 1200, ['storage']);
+			networks.cut('n01', time.seconds + 600, time.seconds + 640, ['management', 'tenant']);
+		},
+		[0, 20, 0],
+		{ fencing: 'verify', features: ['local-disks'] },
+	],
 ];
 for (const [rule, cause, expected, variant] of columns)
 	test(rule, async () => {
@@ -197,6 +206,41 @@ for (const [rule, cause, expected, variant] of columns)
 			minutes.every((one, i) => Math.abs(one - (expected[i] ?? 0)) < 1),
 			`${minutes}`,
 		);
+	});
+
+async function reportAfter(cause: (story: Story) => void) {
+	const story = await startCloud({ fencing: 'none' });
+	story.cloud.scheduler.publishesReports = true;
+	await story.wait(60);
+	const since = new Date(story.cloud.time.wallTimeMs).toISOString();
+	cause(story);
+	await story.wait(1500);
+	const { ok, text } = await story.run(history, `--by-project --json --since ${since}`);
+	const { total }: ProjectHistory = JSON.parse(text);
+	return { ok, total };
+}
+
+for (const [what, names, minutes] of [
+	['a core switch has cut off all machines', ['c1', 'c2', 'c3', 'n01', 'n02', 'n03', 'n04'], 10],
+	['one controller was cut off', ['c1'], 0],
+] as const)
+	test(`each VM has ${minutes} uncertain minutes if ${what} for ten`, async () => {
+		const { ok, total } = await reportAfter(({ cloud: { networks, time } }) => {
+			for (const name of names) networks.cut(name, time.seconds, time.seconds + 600);
+		});
+		const each = Math.round(total.uncertain_seconds / 60 / Number(total.vms));
+		assert.deepEqual([ok, total.down_seconds, each], [true, 0, minutes]);
+	});
+
+for (const [what, hosts, hasPercentage] of [
+	['the whole site has', ['n01', 'n02', 'n03', 'n04'], false],
+	['only the controllers have', [], true],
+] as const)
+	test(`there is ${hasPercentage ? 'a' : 'no'} percentage if ${what} lost power`, async () => {
+		const { ok, total } = await reportAfter(({ cloud }) => {
+			for (const name of ['c1', 'c2', 'c3', ...hosts]) cloud.machine(name).stopFor('off', 600);
+		});
+		assert.deepEqual([ok, total.availability_percent !== null], [hasPercentage, hasPercentage]);
 	});
 
 test('vms and the status page show the stored name of a project', async () => {

@@ -134,6 +134,12 @@ for (const [what, args, changes, why] of [
 		/a cell may be down/,
 	],
 	[
+		'Nova refuses the request that would show a cell that is down',
+		oneDay,
+		novaWith({ readVmIds: async () => ({ ok: false, error: 'Nova: 403', status: 403 }) }),
+		/a cell may be down: Nova: 403/,
+	],
+	[
 		'Nova has archived a VM that was down',
 		oneDay,
 		novaWith({ readLifetimes: async () => ({ ok: true, value: lifetimes.toSpliced(1, 1) }) }),
@@ -165,6 +171,25 @@ test('a VM whose downtime has no known end takes the percentage only from its pr
 	const text = await history(`--by-project ${oneDay}`);
 	assert.deepEqual([text.match(/^\S+(?= .*%$)/gm), exits], [['"=shop"', 'quiet'], [1]]);
 });
+
+for (const [what, requests, state, hasPercentage] of [
+	['nobody has touched it since', [november(1)], {}, false],
+	['it was started only within that period', [november(10, 3)], {}, false],
+	['it was started before that period', [november(6)], {}, true],
+	['it has been stopped since before that period', [], { idleSince: november(5) }, true],
+] as const)
+	test(`a VM without a known end ${hasPercentage ? 'leaves' : 'takes'} a later period's percentage if ${what}`, async () => {
+		const { vms, ...record } = recordOf(november(5), 5, { id: 'old' });
+		const further = [{ ...record, vms: vms.map(({ end, ...vm }) => vm) }] as typeof records;
+		const value = [...lifetimes, { id: 'old', project: bank, from: 0, until: null, ...state }];
+		const log = requests.map((at) => ({ name: 'start', user: 'ann', at }));
+		const nova = novaWith({
+			readLifetimes: async () => ({ ok: true, value }),
+			readActions: async () => ({ ok: true, value: log }),
+		});
+		const text = await openCloud({ further }).history(`--by-project ${oneDay}`, nova);
+		assert.equal(/^bank .*%$/m.test(text), hasPercentage);
+	});
 
 test("one project's report reads only that project's VMs", async () => {
 	const asked: unknown[] = [];

@@ -26,7 +26,7 @@ const unplannedPartOf = ({ from, until, plannedUntil }: DownPeriod) => ({
 });
 
 /** Returns how much of a time that may not have ended lies within the span. */
-const secondsWithin = (span: Span, { from, until }: Pick<DownPeriod, 'from' | 'until'>) =>
+export const secondsWithin = (span: Span, { from, until }: Pick<DownPeriod, 'from' | 'until'>) =>
 	Math.max(0, Math.min(until ?? Infinity, span.until) - Math.max(from, span.since)) / 1000;
 
 /** Rounds down, so that a project with any downtime never has 100 %. */
@@ -40,15 +40,21 @@ const percentOf = (lostSeconds: number, lifetimeSeconds: number) =>
 export function availabilityOf(
 	periods: readonly DownPeriod[],
 	lifetimes: readonly VmLifetime[] | null,
-	span: Span,
+	span: Span & { readonly unobserved: readonly Span[] },
 	{ isComplete }: { readonly isComplete: boolean },
 ) {
-	const sum = (times: readonly Pick<DownPeriod, 'from' | 'until'>[]) =>
-		Math.round(times.reduce((seconds, time) => seconds + secondsWithin(span, time), 0));
+	const sum = (times: readonly Pick<DownPeriod, 'from' | 'until'>[], within: Span = span) =>
+		Math.round(times.reduce((seconds, time) => seconds + secondsWithin(within, time), 0));
 	const ofKind = (kind: ReturnType<typeof kindOf>) =>
 		sum(periods.filter((one) => kindOf(one) === kind).map(unplannedPartOf));
-	const [down, cutOff, uncertain] = [ofKind('down'), ofKind('cut_off'), ofKind('uncertain')];
 	const existing = lifetimes?.filter((vm) => secondsWithin(span, vm) > 0);
+	// While nobody has observed the hosts, each VM's time is uncertain, unless a period accounts for it.
+	const unobserved = span.unobserved.reduce((seconds, { since, until }) => {
+		const gap = { since: Math.max(since, span.since), until: Math.min(until, span.until) };
+		return seconds + Math.max(0, sum(existing ?? [], gap) - sum(periods, gap));
+	}, 0);
+	const [down, cutOff] = [ofKind('down'), ofKind('cut_off')];
+	const uncertain = ofKind('uncertain') + unobserved;
 	const lifetime = existing ? sum(existing) : null;
 	const percent = (lost: number) => (isComplete && lifetime ? percentOf(lost, lifetime) : null);
 	return {

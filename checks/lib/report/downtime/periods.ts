@@ -29,10 +29,11 @@ const minBootMs = 20_000;
 
 /**
  * Whether Consul has lost the host only for a moment, as it does with all hosts when its servers come back.
- * Such a record is no outage, but it takes over the VMs that an earlier outage has left down.
+ * Such a record is no outage, but it takes over the VMs that an earlier outage has left down. It lacks `back_at` if
+ * the list of the next such moment has replaced its own before that was copied.
  */
-export const isMomentary = ({ at, back_at = Infinity }: DowntimeRecord): boolean =>
-	back_at - at < minBootMs;
+export const isMomentary = ({ at, back_at, closed_at = Infinity }: DowntimeRecord): boolean =>
+	(back_at ?? closed_at) - at < minBootMs;
 
 const plannedUntilOf = ({ at, is_planned, planned_until = Infinity }: DowntimeRecord): EpochMs =>
 	is_planned ? planned_until : at;

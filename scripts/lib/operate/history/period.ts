@@ -80,6 +80,7 @@ export interface Coverage extends Period {
 	readonly completeFrom: EpochMs;
 	/** The same for the records of VMs that have stopped. Those of uncertain and cut-off minutes are deleted first. */
 	readonly stopsCompleteFrom: EpochMs;
+	readonly unobserved: readonly Period[];
 }
 
 /** `gaps` are the outages in the period whose VMs are not known. */
@@ -101,6 +102,7 @@ export function coverageOf(
 		until: Math.min(until, now),
 		completeFrom: after(index.complete_from, gaps),
 		stopsCompleteFrom: after(index.stops_complete_from, stops),
+		unobserved: index.unobserved ?? [],
 	};
 }
 
