@@ -63,10 +63,15 @@ const isSingleFault = ({ setup, steps: [step, ...others] }: Story): boolean =>
 	!step.repeats &&
 	!(setup.defaults && step.do === verbOfTwoEvents);
 
-/** A true page that comes twice or early. */
-const spareableHarms: readonly Harm[] = ['needless-page/repeated', 'needless-page/overtaken'];
+/** A true page that comes twice or early, and minutes in the monthly report that are off. */
+const spareableHarms: readonly Harm[] = [
+	'needless-page/repeated',
+	'needless-page/overtaken',
+	'false-screen/availability-too-good',
+	'false-screen/availability-too-bad',
+];
 
-/** After several faults, such a page is only counted. A rule against each would have no end. */
+/** After several faults, such a harm is only counted. A rule against each would have no end. */
 export const isOnlyCounted = ({ harm, story }: Case): boolean =>
 	spareableHarms.includes(harm) && !isSingleFault(story);
 

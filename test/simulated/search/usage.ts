@@ -35,4 +35,5 @@ export const usage = `Searches for stories in which the product harms somebody, 
 
 It ends with N passed, N failed. A story fails if it shows a harm that has no excuse, and whose
 cause is not in open-faults.ts. After several faults, a true page that comes twice or early is only
-counted. Pairs and variants fail only on the harms of isIntolerable.`;
+counted, and so are wrong minutes in the availability. Pairs and variants fail only on the harms of
+isIntolerable.`;
