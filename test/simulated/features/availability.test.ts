@@ -232,6 +232,15 @@ for (const [what, names, minutes] of [
 		assert.deepEqual([ok, total.down_seconds, each], [true, 0, minutes]);
 	});
 
+for (const survivor of ['c1', 'c2', 'c3'])
+	test(`each VM has ten uncertain minutes if only ${survivor} has run for that long`, async () => {
+		const { total } = await reportAfter(({ cloud }) => {
+			for (const { name } of cloud.controllers)
+				if (name !== survivor) cloud.machine(name).stopFor('off', 600);
+		});
+		assert.equal(Math.round(total.uncertain_seconds / 60 / Number(total.vms)), 10);
+	});
+
 for (const [what, hosts, hasPercentage] of [
 	['the whole site has', ['n01', 'n02', 'n03', 'n04'], false],
 	['only the controllers have', [], true],

@@ -13,8 +13,15 @@ import { withLoss } from './folder-index.ts';
 /** The index is one value in KV. The time before the gaps that it keeps counts as incomplete. */
 const maxGaps = 500;
 
+/** If this controller has booted in the gap, one that has kept running has stored its start with the sweep. */
+function datedGapOf(world: World) {
+	const [gap, sweep] = [unobservedGap(world), storedSweep(world)];
+	const hasBooted = gap && gap.stoppedAfter < gap.began;
+	return hasBooted && sweep ? { ...gap, began: Math.min(gap.began, sweep.at) } : gap;
+}
+
 function withGap(index: DowntimeIndex, world: World): DowntimeIndex {
-	const { began, ended = 0 } = unobservedGap(world) ?? {};
+	const { began, ended = 0 } = datedGapOf(world) ?? {};
 	if (began === undefined) return index;
 	const { unobserved: known = [], complete_from } = index;
 	// A controller has a gap for some minutes, in which that can grow.
@@ -51,6 +58,6 @@ export const withUnobservedTime = (index: DowntimeIndex, records: DowntimeRecord
 
 /** Changes when `withUnobservedTime` has a new gap to note. */
 export function unobservedSeconds(world: World): number {
-	const { began = 0, ended = 0 } = unobservedGap(world) ?? {};
+	const { began = 0, ended = 0 } = datedGapOf(world) ?? {};
 	return Math.round((ended - began) / 1000);
 }
