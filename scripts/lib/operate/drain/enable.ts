@@ -61,13 +61,13 @@ export async function enableDrainedHosts(
 	hosts: readonly string[],
 	waiter: Waiter,
 	{ isDryRun }: { readonly isDryRun: boolean },
-): Promise<{ readonly lines: string[]; readonly isComplete: boolean }> {
+): Promise<{ readonly lines: string[]; readonly hosts: string[]; readonly isComplete: boolean }> {
 	const all = await readHostsPatiently(waiter).catch(expectedError);
 	if (all instanceof HostmonitorError) {
 		const line = `A host that was drained stays disabled: ${all.message}. Once that is mended, run this command again.`;
-		return { lines: [line], isComplete: false };
+		return { lines: [line], hosts: [], isComplete: false };
 	}
-	const lines: string[] = [];
+	const [lines, enabled]: [string[], string[]] = [[], []];
 	let isComplete = true;
 	for (const name of hosts) {
 		const [host, drain] = [all.byHost.get(name), all.world.stored.annotations.drains[name]?.value];
@@ -87,7 +87,8 @@ export async function enableDrainedHosts(
 		}
 		if (why || isDisabled)
 			lines.push(why ? `${name} stays disabled in Nova: ${why}` : `Enabled in Nova: ${name}.`);
+		if (isDisabled && !why) enabled.push(name);
 		isComplete &&= !why;
 	}
-	return { lines, isComplete };
+	return { lines, hosts: enabled, isComplete };
 }

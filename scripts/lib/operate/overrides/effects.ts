@@ -83,12 +83,19 @@ export function outageLines(
 	return linesOf(rows, stored, hosts);
 }
 
-/** Names the hosts and VMs that are still down when a pause or a maintenance ends. */
-export function remainingOutageLines(stored: Stored, hosts?: readonly string[]): string[] {
-	const rows = [
+/** Names the hosts and VMs that are still down when a pause or a maintenance ends. `back` have come up since KV was read. */
+export function remainingOutageLines(
+	stored: Stored,
+	hosts: readonly string[] = allHostsIn(stored),
+	back: readonly string[] = [],
+): string[] {
+	const ofHosts = [
 		['isWaitingWithVms', 'Still down, and not evacuated'],
 		['isWaitingEmpty', 'Still down, with no VM to recover'],
+	] as const;
+	const ofVms = [
 		['hasLeftVms', 'VMs of these hosts are down, and `hostmonitor vms` says what brings them back'],
 	] as const;
-	return linesOf(rows, stored, hosts);
+	const down = hosts.filter((host) => !back.includes(host));
+	return [...linesOf(ofHosts, stored, down), ...linesOf(ofVms, stored, hosts)];
 }

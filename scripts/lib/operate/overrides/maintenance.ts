@@ -139,7 +139,7 @@ async function clearMaintenance(
 	const hasKept = keptLines().length > 0;
 	const enabled = enabler
 		? await enableDrainedHosts(hosts, enabler, { isDryRun })
-		: { lines: [], isComplete: true };
+		: { lines: [], hosts: [], isComplete: true };
 	const lines = [
 		...(cleared.size > 0 ? [`No longer in maintenance: ${nameListText([...cleared])}.`] : []),
 		...(cleared.size > 0 || hasKept ? [] : [`Not in maintenance: ${nameListText(hosts)}.`]),
@@ -147,7 +147,7 @@ async function clearMaintenance(
 		...keptLines(),
 		...(needsConsent && values['dry-run'] ? ['A real run needs your confirmation, or --yes.'] : []),
 		...consulMaintenanceLines(hosts, stored),
-		...remainingOutageLines(stored, [...cleared]),
+		...remainingOutageLines(stored, [...cleared], enabled.hosts),
 		...warnings,
 		...enabled.lines,
 	];
