@@ -1,12 +1,51 @@
 /** What the record of Cinder's pools shows at a given time. `decide/fencing/cinder-pools.ts` says how it is kept. */
 
 import type { EpochMs } from '../base/time.ts';
-import { backendOf, type CinderPools, cinderPoolsKey, type PoolsDoubt } from './cinder.ts';
+import {
+	backendOf,
+	type CinderPools,
+	cinderPoolsKey,
+	isListed,
+	type ListedPool,
+	type PoolsDoubt,
+	type PoolsReading,
+} from './cinder.ts';
 import type { Cause } from './hold.ts';
 import { mayBeOneHost } from './names.ts';
 import { needsPools } from './settings.ts';
 import { timersMs } from './timers.ts';
 import type { HostFacts, World } from './world.ts';
+
+const isCeph = ({ protocol }: ListedPool): boolean => protocol.toLowerCase() === 'ceph';
+
+/** Returns what is known of each backend after a reading. */
+export function backendsAfter(before: CinderPools | null, reading: PoolsReading) {
+	const all = (reading.ok && reading.pools) || [];
+	const pools = all.filter(isListed);
+	const listed = new Set(pools.map(({ name }) => backendOf(name)));
+	const merge = <T>(last: Readonly<Record<string, T>>, current: (readonly [string, T])[]) => {
+		const remembered = Object.entries(last).filter(([name]) => !listed.has(backendOf(name)));
+		return Object.fromEntries([...remembered, ...current].sort(([a], [b]) => (a < b ? -1 : 1)));
+	};
+	const others = merge(
+		before?.others ?? {},
+		pools
+			.filter((pool) => !isCeph(pool))
+			.map(({ name, protocol, server }) => [
+				backendOf(name),
+				{ protocol, ...(server && { server }) },
+			]),
+	);
+	const fsids = merge(
+		before?.fsids ?? {},
+		pools.filter(isCeph).map(({ name, fsid = '' }) => [name, fsid]),
+	);
+	const known = new Set([...Object.keys(others), ...Object.keys(fsids).map(backendOf)]);
+	// An unknown backend ends only with a list of services that lacks it, or once it shows a pool.
+	const hasServices = reading.ok && reading.pools !== null && reading.servicesError === undefined;
+	const backends = hasServices ? all.map(({ name }) => backendOf(name)) : before?.unknown;
+	return { others, fsids, unknown: [...new Set(backends).difference(known)].sort() };
+}
 
 export const ageOfPoolList = (listedAt: EpochMs | undefined, now: EpochMs): number =>
 	Math.abs(now - (listedAt ?? -Infinity));
@@ -58,7 +97,7 @@ export function servedVolumesHold({ host }: Pick<HostFacts, 'host'>, world: Worl
 
 /** The same by any record of the pools. */
 export function servedVolumesIn(
-	record: CinderPools,
+	record: Pick<CinderPools, 'others' | 'unknown'>,
 	host: string,
 	{ masakari }: World,
 ): Cause | null {

@@ -12,47 +12,10 @@
 import type { EpochMs } from '../../base/time.ts';
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
-import {
-	backendOf,
-	type CinderPools,
-	isListed,
-	type ListedPool,
-	type PoolsReading,
-} from '../../model/cinder.ts';
-import { ageOfPoolList, poolsDoubt } from '../../model/stored-pools.ts';
+import { type CinderPools, isListed, type PoolsReading } from '../../model/cinder.ts';
+import { ageOfPoolList, backendsAfter, poolsDoubt } from '../../model/stored-pools.ts';
 import { timersMs } from '../../model/timers.ts';
 import { isSameJson, type World } from '../../model/world.ts';
-
-const isCeph = ({ protocol }: ListedPool): boolean => protocol.toLowerCase() === 'ceph';
-
-/** Returns what is known of each backend after a reading. */
-function backendsAfter(before: CinderPools | null, reading: PoolsReading) {
-	const all = (reading.ok && reading.pools) || [];
-	const pools = all.filter(isListed);
-	const listed = new Set(pools.map(({ name }) => backendOf(name)));
-	const merge = <T>(last: Readonly<Record<string, T>>, current: (readonly [string, T])[]) => {
-		const remembered = Object.entries(last).filter(([name]) => !listed.has(backendOf(name)));
-		return Object.fromEntries([...remembered, ...current].sort(([a], [b]) => (a < b ? -1 : 1)));
-	};
-	const others = merge(
-		before?.others ?? {},
-		pools
-			.filter((pool) => !isCeph(pool))
-			.map(({ name, protocol, server }) => [
-				backendOf(name),
-				{ protocol, ...(server && { server }) },
-			]),
-	);
-	const fsids = merge(
-		before?.fsids ?? {},
-		pools.filter(isCeph).map(({ name, fsid = '' }) => [name, fsid]),
-	);
-	const known = new Set([...Object.keys(others), ...Object.keys(fsids).map(backendOf)]);
-	// An unknown backend ends only with a list of services that lacks it, or once it shows a pool.
-	const hasServices = reading.ok && reading.pools !== null && reading.servicesError === undefined;
-	const backends = hasServices ? all.map(({ name }) => backendOf(name)) : before?.unknown;
-	return { others, fsids, unknown: [...new Set(backends).difference(known)].sort() };
-}
 
 /** Returns the record after a reading, or null if none is needed. An unchanged one is returned as it is. */
 export function withPoolsReading(

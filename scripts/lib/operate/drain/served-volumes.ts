@@ -3,9 +3,8 @@
  * is never ready for a script's reboot, not even with `--yes`.
  */
 
-import { withPoolsReading } from '#core/decide/fencing/cinder-pools.ts';
 import { cinderPoolsKey, type PoolsReading } from '#core/model/cinder.ts';
-import { servedVolumesIn, werePoolsListed } from '#core/model/stored-pools.ts';
+import { backendsAfter, servedVolumesIn, werePoolsListed } from '#core/model/stored-pools.ts';
 import type { World } from '#core/model/world.ts';
 import type { Migrator } from './migrate.ts';
 import { patiently } from './patience.ts';
@@ -31,9 +30,9 @@ export async function readServedVolumesLines(
 			`No host is ready for a reboot while it is unknown which ones serve volumes (${error}). Mend that, and run this command again.`,
 		];
 	const stored = world.stored.annotations.pools[cinderPoolsKey]?.value ?? null;
-	const pools = withPoolsReading(stored, reading, world.now);
+	const pools = backendsAfter(stored, reading);
 	return hosts.flatMap((host) => {
-		const hold = pools && servedVolumesIn(pools, host, world);
+		const hold = servedVolumesIn(pools, host, world);
 		if (hold?.kind !== 'serves-volumes') return [];
 		return `${host} ${hold.isUnknown ? 'may serve' : 'serves'} the volumes of Cinder's backend ${hold.backend}, so it is not ready for a reboot even without VMs. First migrate those volumes, or stop the VMs that use them, on any host.`;
 	});
