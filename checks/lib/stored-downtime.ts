@@ -91,7 +91,7 @@ export async function readAllDowntime(kv: Kv, world: Lists) {
 /** The few records that a screen shows. With `error`, it has only what the lists of VMs show now. */
 export interface SomeDowntime {
 	readonly downtime: readonly DowntimeRecord[];
-	/** Older records were left out. */
+	/** Older records, or unreadable ones, were left out. */
 	readonly isPartial: boolean;
 	readonly error?: string;
 }
@@ -107,8 +107,9 @@ async function readSome(
 	];
 	try {
 		const names = await readNames();
-		const { records } = await readRecords(kv, names.slice(-maxCount));
-		return { downtime: current(records), isPartial: names.length > maxCount };
+		const { records, unreadable } = await readRecords(kv, names.slice(-maxCount));
+		const isPartial = names.length > maxCount || unreadable.length > 0;
+		return { downtime: current(records), isPartial };
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
 		return { downtime: current(new Map()), isPartial: false, error: error.message };
