@@ -78,16 +78,17 @@ function problemLines(host: string, result: PowerCycleResult): string[] {
 		othersDown.length > 0 &&
 			`Went down during the test: ${others}. The entry of ${host} may control that power. To prevent an evacuation, the test has set a maintenance of ${durationText(maintenanceMs)}. Check fencing.yaml and the VMs there, and then run: ${clearCommand(othersDown)}`,
 		onError !== null &&
-			`The power-on failed: ${onError}. Switch the machine on yourself, at the BMC that fencing.yaml has for ${host}.`,
+			`The power-on failed: ${onError}. If it is off, switch the machine on yourself, at the BMC that fencing.yaml has for ${host}.`,
 	].filter((line) => line !== false);
 	const isSwitchedOn = problems.length > 0 && onError === null;
 	return isSwitchedOn ? [...problems, 'The power was switched on again.'] : problems;
 }
 
 /** Returns what to do about other hosts that the power-on has not brought back. */
-function stillDownLines(stillDown: readonly string[]): string[] {
+function stillDownLines(stillDown: readonly string[], { fencingSettings }: PowerTest): string[] {
 	if (stillDown.length === 0) return [];
-	const recover = `hostmonitor recover ${stillDown.map(shellQuote).join(' ')} --reason 'failed during a fencing test'`;
+	const option = fencingSettings.mode === 'verify' ? ' --power-off' : '';
+	const recover = `hostmonitor recover ${stillDown.map(shellQuote).join(' ')}${option} --reason 'failed during a fencing test'`;
 	return [
 		`Not back yet: ${nameListText(stillDown)}. That may be a real failure, unrelated to the test, and no VM is evacuated until you act. If the console shows no boot, and fencing.yaml is right, run: ${clearCommand(stillDown)} && ${recover}`,
 	];
@@ -101,12 +102,12 @@ async function runUnderHolds(test: PowerTest, holds: FenceTestHolds, { printToSt
 	for (const other of result.othersDown) await holds.startMaintenance(other);
 	await holds.resume();
 	// VMs may be down, so this cannot wait for the boot of the tested host.
-	for (const line of stillDownLines(await othersStillDown(test, result))) printToStderr(line);
+	for (const line of stillDownLines(await othersStillDown(test, result), test)) printToStderr(line);
 	const isLeftOff = result.wentDown && result.onError !== null;
 	const isBack = !isLeftOff && (await holds.renewDuring(host, awaitReturn(test, result)));
 	const problems = [
 		...problemLines(host, result),
-		...stillDownLines(await othersStillDown(test, result)),
+		...stillDownLines(await othersStillDown(test, result), test),
 	];
 	if (!isBack) {
 		const late = `${host} is not back ${timers.boot / 60} minutes after the power-on. Check its console.`;
