@@ -203,7 +203,10 @@ step(
 	"step 9 gives the controllers an administrator's login, which only root can read",
 	async () => {
 		await runBlock(9);
-		assert.equal(await hosts.sh('h2', 'stat -c %U:%a /root/admin-clouds.yaml'), 'root:600');
+		const file = '/root/.config/openstack/clouds.yaml';
+		assert.equal(await hosts.sh('h2', `stat -c %U:%a ${file}`), 'root:600');
+		// The playbook's tasks inherit root's variables, also those that run as the agents' user.
+		await hosts.sh('h2', "bash -ic 'runuser -u consul -- hostmonitor status'");
 	},
 );
 

@@ -30,7 +30,8 @@ export function openSearch(sections: readonly Section[]): (query: string) => Sec
 	const index = new MiniSearch<Section & { id: number }>({
 		fields: ['page', 'heading', 'text'],
 		processTerm: (word) => (stopWords.test(word) ? null : stemmer(word)),
-		searchOptions: { boost: { heading: 2 } },
+		// The search runs while its last word is still being typed.
+		searchOptions: { boost: { heading: 2 }, prefix: (_, i, words) => i === words.length - 1 },
 	});
 	index.addAll(sections.map((section, id) => ({ ...section, id })));
 
