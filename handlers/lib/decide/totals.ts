@@ -10,12 +10,13 @@ export type CounterIncrement = readonly [total: keyof Omit<Totals, 'version'>, r
 export function incrementsOf(before: Incident, after: Incident): CounterIncrement[] {
 	const { outcome } = after.attempt;
 	const [status, { fencing }] = [recoveryStatusOf(after), after];
-	const isFinal = status !== undefined && finalStatuses.includes(status);
+	const wasFinal = finalStatuses.includes(recoveryStatusOf(before) ?? 'new');
+	const hasEnded = status !== undefined && finalStatuses.includes(status) && !wasFinal;
 	const isProven = fencing?.proven_at !== undefined && before.fencing?.proven_at === undefined;
 	const hasFailed = (fencing?.failures ?? 0) > (before.fencing?.failures ?? 0);
 	return [
 		...(outcome && outcome !== before.attempt.outcome ? [['notifications', outcome] as const] : []),
-		...(isFinal && status !== recoveryStatusOf(before) ? [['recoveries', status] as const] : []),
+		...(hasEnded ? [['recoveries', status] as const] : []),
 		...(isProven ? [['fencing', 'proven'] as const] : []),
 		...(hasFailed ? [['fencing', 'failed'] as const] : []),
 	];

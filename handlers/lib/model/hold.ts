@@ -120,7 +120,13 @@ export interface Causes {
 	 * up on at least one network. That is its observed health, even if the gates are evaluated for an
 	 * imagined failure (`what-if.ts`).
 	 */
-	'told-by-others': { name: string; uuid: string; generated_time: string; well: boolean };
+	'told-by-others': {
+		name: string;
+		uuid: string;
+		generated_time: string;
+		well: boolean;
+		moves_no_vm?: true;
+	};
 	/**
 	 * The host is `on_maintenance` in Masakari. `alive` says that the host, as it is really observed,
 	 * needs no recovery.

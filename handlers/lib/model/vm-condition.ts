@@ -120,4 +120,10 @@ export const mayHaveLocalDisk = (vm: Vm | undefined): boolean =>
 export const awaitsStart = (vm: ShownVm): boolean =>
 	vm.status === 'SHUTOFF' && vmConditionOf(vm) === 'starting';
 
-export const ranOnVolumes = (vm: Vm): boolean => wasRunning(vm) && !mayHaveLocalDisk(vm);
+/** Whether Masakari is set to evacuate only VMs with this key in their metadata, and the VM lacks it. */
+export const isUnmarked = (vm: Vm, requiredHaKey: string | undefined): boolean =>
+	requiredHaKey !== undefined && !vm.trueMetadataKeys?.includes(requiredHaKey);
+
+/** Whether a VM would be evacuated from a host whose local disks are kept. */
+export const isMovableWithoutLoss = (vm: Vm, requiredHaKey: string | undefined): boolean =>
+	wasRunning(vm) && !mayHaveLocalDisk(vm) && !isUnmarked(vm, requiredHaKey);

@@ -16,6 +16,8 @@ const meanings: Readonly<Record<OutageOutcome, string>> = {
 	evacuated: 'The evacuation has succeeded',
 	'vms-stayed':
 		'Masakari was notified, but the host came back. All its VMs run, some or all of them on that same host',
+	'disks-kept':
+		'Only VMs on volumes were moved, if any. [Those with local disks](../storage.md#hosts-with-both-kinds-of-vm) have stayed',
 	'evacuation-failed': 'See [`recovery-failed`](../runbook.md#recovery-failed)',
 	'evacuation-stalled': 'See [`recovery-stalled`](../runbook.md#recovery-stalled)',
 };

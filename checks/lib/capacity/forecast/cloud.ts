@@ -103,6 +103,10 @@ export function skipReason(
 	return settings.evacuate_all_instances !== false || vm.isMarked ? null : 'unmarked';
 }
 
+/** Returns the hosts that `evacuate_vms` evacuates in Masakari's place. It moves only VMs that ran, and uses no reserved host. */
+export const mixedHostsOf = ({ vms, settings }: Cloud): ReadonlySet<string> =>
+	new Set(settings.keepsLocalDisks ? vms.flatMap((vm) => (vm.hasOwnDisk ? vm.host : [])) : []);
+
 /** Groups VMs by host. A host without VMs has no entry. */
 export const vmsByHost = (vms: readonly PlacedVm[]): ReadonlyMap<string, readonly PlacedVm[]> =>
 	Map.groupBy(vms, ({ host }) => host);

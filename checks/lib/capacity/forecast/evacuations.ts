@@ -1,11 +1,13 @@
 /** Which evacuations Masakari would request if hosts failed, in which orders, and how many Nova would refuse. */
 
+import { wasRunning } from '#core/model/vm-condition.ts';
 import type { StayReason } from '../../model/capacity.ts';
 import {
 	type Amounts,
 	type Cloud,
 	type Host,
 	inEvacuationOrder,
+	mixedHostsOf,
 	type PlacedVm,
 	skipReason,
 	usesReservedHosts,
@@ -21,7 +23,8 @@ export function createContext(listedCloud: Cloud) {
 	const scheduler = new Scheduler(cloud, { pinsZones: settings.zones === 'pinned' });
 	const vmsOn = vmsByHost(vms);
 	const moved = new Map<string, readonly PlacedVm[]>();
-	const isMoved = (vm: PlacedVm) => stayReason(vm, { cloud, scheduler }) === null;
+	const mixedHosts = mixedHostsOf(cloud);
+	const isMoved = (vm: PlacedVm) => stayReason(vm, { cloud, scheduler, mixedHosts }) === null;
 	return {
 		/** Returns the VMs that Masakari would move off a host, in its order. */
 		movedVmsOn(host: string): readonly PlacedVm[] {
@@ -32,6 +35,7 @@ export function createContext(listedCloud: Cloud) {
 		},
 		cloud,
 		scheduler,
+		mixedHosts,
 		schedulers: isZonePinningUnknown(cloud)
 			? [scheduler, new Scheduler(cloud, { pinsZones: true })]
 			: [scheduler],
@@ -52,9 +56,18 @@ export const isZonePinningUnknown = ({ hosts, vms, settings }: Cloud): boolean =
 
 export const stayReason = (
 	vm: PlacedVm,
-	{ cloud, scheduler }: { readonly cloud: Cloud; readonly scheduler: Scheduler },
+	{
+		cloud,
+		scheduler,
+		mixedHosts,
+	}: {
+		readonly cloud: Cloud;
+		readonly scheduler: Scheduler;
+		readonly mixedHosts: ReadonlySet<string>;
+	},
 ): StayReason | null =>
 	skipReason(vm, cloud.settings) ??
+	(mixedHosts.has(vm.host) && (!wasRunning(vm) || vm.status === 'ERROR') ? 'not-running' : null) ??
 	(vm.hasTpm ? 'vtpm' : null) ??
 	(scheduler.isTiedToHost(vm) ? 'affinity' : null);
 
@@ -83,7 +96,9 @@ function reservedHostFor(
 export function movesOf(failedHosts: readonly string[], context: ForecastContext): Move[] {
 	const taken = new Set(failedHosts);
 	return failedHosts.flatMap((host) => {
-		const reservedHosts = reservedHostFor(host, taken, context);
+		const reservedHosts = context.mixedHosts.has(host)
+			? undefined
+			: reservedHostFor(host, taken, context);
 		for (const { name } of reservedHosts ?? []) taken.add(name);
 		return context.movedVmsOn(host).map((vm) => (reservedHosts ? { vm, reservedHosts } : { vm }));
 	});

@@ -101,14 +101,11 @@ function findFatalPairs(hosts: readonly string[], context: ForecastContext) {
 const countByHost = (vms: Cloud['vms']) =>
 	Object.fromEntries([...vmsByHost(vms)].map(([host, { length }]) => [host, length]));
 
-/** Where local disks are kept, a host is not held if a VM on volumes runs there. */
-function vmsThatHoldTheirHost({ vms, settings }: Cloud): Cloud['vms'] {
-	const movable = vms.filter(
-		(vm) => settings.keepsLocalDisks && !vm.hasOwnDisk && vm.status === 'ACTIVE',
+/** Where local disks are kept, a host is not held if any of its VMs moves. */
+const vmsThatHoldTheirHost = ({ cloud, mixedHosts, movedVmsOn }: ForecastContext): Cloud['vms'] =>
+	cloud.vms.filter(
+		({ hasOwnDisk, host }) => hasOwnDisk && !(mixedHosts.has(host) && movedVmsOn(host).length > 0),
 	);
-	const unheld = new Set(movable.map(({ host }) => host));
-	return vms.filter(({ hasOwnDisk, host }) => hasOwnDisk && !unheld.has(host));
-}
 
 const worstFirst = (a: Shortage, b: Shortage) =>
 	b.without_room - a.without_room || b.at_most - a.at_most;
@@ -144,7 +141,7 @@ export function forecastCloud(cloud: Cloud, failedHosts: readonly string[] = [])
 		vms_never_moved: vms.length - moved.length,
 		...(stayReasons.size > 0 && { never_moved_because: [...stayReasons].sort() }),
 		vms_with_own_disk: moved.filter(({ hasOwnDisk }) => hasOwnDisk).length,
-		own_disks_by_host: countByHost(vmsThatHoldTheirHost(cloud)),
+		own_disks_by_host: countByHost(vmsThatHoldTheirHost(context)),
 		inactive_vms_by_host: countByHost(cloud.vms.filter(({ status }) => status !== 'ACTIVE')),
 		not_counted: uncountedOn(hosts, cloud),
 		...((failedHosts.length > 0 || cloud.hosts.some(({ isUp }) => !isUp)) && {

@@ -55,6 +55,7 @@ export type OutageOutcome =
 	| 'evacuating'
 	| 'evacuated'
 	| 'vms-stayed'
+	| 'disks-kept'
 	| 'evacuation-failed'
 	| 'evacuation-stalled';
 
@@ -121,6 +122,8 @@ function outcomeOf(host: string, record: OutageRecord, world: Records): OutageOu
 			? incident && recordedStageOf(host, incident, world)
 			: ongoingStageOf(host, world);
 	if (!stage) return 'held';
+	if (incident?.keeps_disks && ['stayed', 'unprotected-left'].includes(stage.reason))
+		return 'disks-kept';
 	if (stage.kind === 'evacuated') return outcomesOfEvacuated[stage.reason];
 	if (stage.kind === 'evacuation-failed') return `evacuation-${stage.reason}`;
 	if (stage.kind === 'reported')

@@ -19,7 +19,7 @@ export const helpTexts = {
 	paused: '1 if an operator has paused recoveries, else 0.',
 	notifications_total:
 		'Attempts of all controllers to notify Masakari of a failed host, by result.',
-	recoveries_total: 'Evacuations that have ended, by their final status in Masakari.',
+	recoveries_total: 'Evacuations that have ended, by the status with which they ended.',
 	fencing_total: 'Hosts confirmed to be powered off (proven), and fencing steps that failed.',
 	masakari_up: '1 if this controller can query Masakari, else 0.',
 	clock_offset_seconds: "Seconds by which this controller's clock is ahead of Masakari's.",

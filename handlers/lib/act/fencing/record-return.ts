@@ -22,7 +22,7 @@ import { putAnnotation, readStored } from '../../kv/store.ts';
 import { journalTexts } from '../../messages/journal.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
 import type { RefenceJob } from '../../model/fencing-job.ts';
-import { finalStatuses, type Incident } from '../../model/incident.ts';
+import { finalStatuses, type Incident, isEvacuating } from '../../model/incident.ts';
 import type { PowerReading } from '../../model/power.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
@@ -31,9 +31,12 @@ import { takeSeriesLock } from './read-bmc.ts';
 
 /**
  * Returns the current status of the host's notification in Masakari, or null if it cannot be read.
- * If Masakari has ended the recovery while Nova is still moving a VM, the status is `running`.
+ * If Masakari has ended the recovery while Nova is still moving a VM, the status is `running`. So it is
+ * for as long as `evacuate_vms` takes Masakari's place, also between two of its moves.
  */
-export async function readStatus({ uuid, name }: Incident, { masakari, nova }: Context) {
+export async function readStatus(incident: Incident, { masakari, nova }: Context) {
+	const { uuid, name, keeps_disks } = incident;
+	if (keeps_disks && isEvacuating(incident)) return 'running';
 	const answer = uuid === undefined ? null : await masakari.readNotificationStatus(uuid);
 	if (!answer?.ok) return null;
 	if (!finalStatuses.includes(answer.status)) return answer.status;

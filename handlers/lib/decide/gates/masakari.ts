@@ -43,8 +43,9 @@ export function masakariHold({ host, name }: HostFacts, context: PlanContext): C
 	// `isReachable` and `isHealthy` do not use the first argument, but evaluate the real host.
 	if (foreignRow) {
 		const isReachable = !isUpNowhere(evaluateHost(host, context).vector);
-		const { uuid, generated_time } = foreignRow;
-		return { kind: 'told-by-others', name, uuid, generated_time, well: isReachable };
+		const { uuid, generated_time, host_status } = foreignRow;
+		const effect = host_status === 'UNKNOWN' && ({ moves_no_vm: true } as const);
+		return { kind: 'told-by-others', name, uuid, generated_time, well: isReachable, ...effect };
 	}
 	if (segmentHost.on_maintenance) {
 		// The message may advise the command `return`, which accepts only a host whose verdict is

@@ -16,6 +16,7 @@ import { isAcknowledged, recoveryOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
 	downVmsOf,
+	hasLocalDisk,
 	isHitByFailure,
 	type ListedVm,
 	type StartObjection,
@@ -37,10 +38,10 @@ import { hostByNovaName } from './stray-guests.ts';
  * Whether a setting asks for this VM's start. `evacuate_vms: auto` also finishes Masakari's moves, and starts
  * the VMs that have waited for their host to keep their disks.
  */
-export const isStartEnabled = (vm: ListedVm, settings: Settings): boolean =>
+export const isStartEnabled = (vm: ListedVm, list: VmList, settings: Settings): boolean =>
 	!!settings.startsVms ||
 	(!!settings.evacuatesVms && !!(vm.is_stopped_by_masakari || vm.is_stranded)) ||
-	(keepsLocalDisks(settings) && !!vm.is_unprotected);
+	(keepsLocalDisks(settings) && !!vm.is_unprotected && hasLocalDisk(vm, list));
 
 /** Whether Nova shows that the VM is down because of the outage, or because of its recovery. */
 export function isStoppedByOutage(vm: ListedVm): boolean {
@@ -120,7 +121,7 @@ export const startObjections = (facts: HostFacts, list: VmList, world: World) =>
 /** Whether VMs of the host are down, and each is starting, or is about to be started by hostmonitor. */
 export function areBeingStarted(facts: HostFacts, list: VmList, world: World): boolean {
 	const isNext = (vm: ListedVm) =>
-		isStartEnabled(vm, world.settings) && objectionTo(vm, { facts, list }, world) === null;
+		isStartEnabled(vm, list, world.settings) && objectionTo(vm, { facts, list }, world) === null;
 	const down = downVmsOf(list);
 	const isStarting = (vm: ListedVm) =>
 		vm.state === 'stopped' ? isNext(vm) : vm.state === 'starting';
@@ -133,7 +134,7 @@ export const startCandidates = (
 	{ settings, stored }: World,
 ): ListedVm[] =>
 	stoppedVmsOf(list).filter(
-		(vm) => isStartEnabled(vm, settings) && !isAcknowledged(facts.host, list, stored),
+		(vm) => isStartEnabled(vm, list, settings) && !isAcknowledged(facts.host, list, stored),
 	);
 
 /** Returns what `restart-vms` would do with a VM. KV stands in for its readings of Masakari and the BMC. */

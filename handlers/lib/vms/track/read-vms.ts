@@ -138,9 +138,9 @@ const maxRereadLogs = 16;
  * Returns the VMs that `start_vms` may start next. Their action logs are read again, because an
  * owner may have asked for a stop meanwhile.
  */
-const nextToStart = ({ vms = [] }: VmList, { settings }: ReadContext): string[] =>
-	vms
-		.filter((vm) => isStartEnabled(vm, settings) && isStoppedByOutage(vm))
+const nextToStart = (list: VmList, { settings }: ReadContext): string[] =>
+	(list.vms ?? [])
+		.filter((vm) => isStartEnabled(vm, list, settings) && isStoppedByOutage(vm))
 		.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0))
 		.slice(0, maxRereadLogs)
 		.map(({ id }) => id);

@@ -142,6 +142,18 @@ const rules: readonly (readonly [
 		{ a: 'in-error', b: 'n2' },
 	],
 	[
+		'where local disks are kept, a stopped VM stays beside a VM with such a disk',
+		cloudOf(
+			nearlyFullHosts,
+			[
+				{ ...a, status: 'SHUTOFF', hasOwnDisk: false },
+				{ ...b, hasOwnDisk: true },
+			],
+			withSettings({ keepsLocalDisks: true }),
+		),
+		{ a: 'not-running', b: 'local-disk' },
+	],
+	[
 		'Masakari can be set to evacuate only HA_Enabled VMs',
 		cloudOf(nearlyFullHosts, [haEnabledVm, b], withSettings({ evacuate_all_instances: false })),
 		{ a: 'n2', b: 'unmarked' },
