@@ -82,6 +82,10 @@ test('a long line loses only evidence, and never ends that in half a command', (
 	});
 	assert.match(findingLine(found, 100), /x\. … It gets no VMs .* Next: .* \[return-waits\]$/);
 });
+test('a long line ends its evidence with a whole sentence', () => {
+	const found = finding('return-waits', 1, { name: 'n1', error: 'It was not sent. '.repeat(30) });
+	assert.match(findingLine(found, 100), /not sent\. … It gets no VMs /);
+});
 test('every finding about a held host says how many VMs are affected, or that this is unknown', () => {
 	for (const { code, why } of everyFinding) {
 		if (!('dead' in why) || !why.dead) continue;
