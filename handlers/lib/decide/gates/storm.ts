@@ -62,21 +62,19 @@ export function stormHold(facts: HostFacts, context: PlanContext): Cause | null 
 
 /**
  * Returns what the message about a held host says of its BMC. The controllers take turns at a
- * shared or silent device, and one controller's reading can expire before its next turn. Another's
+ * shared device, so one controller's reading can fail, or expire before its next turn. Another's
  * then stands in, so that the message does not keep changing. Behind a dead PDU all readings can
  * expire, so a BMC of which no controller has a reading counts as silent, too.
  */
 function lastBmcAnswer(host: string, context: PlanContext): BmcAnswer | null {
 	const { states, settings, uptime } = context;
 	const own = states.get(host);
-	if (own?.power) return own.power.answer;
-	const answers = otherViews(context).flatMap(
-		([, { hosts }]) => hosts.get(host)?.power?.answer ?? [],
-	);
+	const ofPeers = otherViews(context).map(([, { hosts }]) => hosts.get(host));
+	const answers = [own, ...ofPeers].flatMap((state) => state?.power?.answer ?? []);
 	const isPolled = settings.fencing.mode !== 'none' && settings.mode === 'act';
 	const isOverdue =
 		isPolled && uptime - (graceStartOf(own) ?? uptime) > timers.powerReadingLifetime;
-	return answers.find((one) => one === 'nothing') ?? answers[0] ?? (isOverdue ? 'nothing' : null);
+	return answers.find((one) => one !== 'nothing') ?? answers[0] ?? (isOverdue ? 'nothing' : null);
 }
 
 // The gate `gap`
