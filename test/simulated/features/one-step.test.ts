@@ -125,7 +125,7 @@ for (const [bond, other] of [
 			storage: agentOf('storage'),
 		};
 		const { page } = await afterPage(cut(['n01'], bond), { networks });
-		assert.match(page.parts?.next ?? '', /power n01 off\.$/);
+		assert.match(page.parts?.next ?? '', /power n01 off, so that they can be evacuated\.$/);
 	});
 
 test('hosts with local disks are one note in status, and no warning', async () => {

@@ -31,6 +31,17 @@ const awaitsItsAlarm = (news: QueuedEvent, queue: EventQueue, now: number): bool
 			(isHostAlarm(alarm) || alarm.code === news.code),
 	);
 
+/** If a controller's alarm overtook the all-clear of its last one, good news would be the last word. */
+const awaitsLastAllClear = (alarm: QueuedEvent, queue: EventQueue, now: number): boolean =>
+	alarm.kind === 'controller-fails' &&
+	queue.some(
+		(news) =>
+			news.kind === 'controller-back' &&
+			news.code === alarm.code &&
+			news.at < alarm.at &&
+			isPending(news, now),
+	);
+
 /**
  * Whether this controller may send the event now. The controller that acted tries first. After a
  * failure the others go first, because their delivery path may work.
@@ -51,6 +62,7 @@ function maySend(event: QueuedEvent, { self, now }: CycleStamp): boolean {
 export function nextEventWithLease(queue: EventQueue, stamp: CycleStamp): QueuedEvent | null {
 	const [next] = queue
 		.filter((event) => maySend(event, stamp) && !awaitsItsAlarm(event, queue, stamp.now))
+		.filter((event) => !awaitsLastAllClear(event, queue, stamp.now))
 		.sort((a, b) => a.tries - b.tries || severityRank(a) - severityRank(b));
 	if (!next) return null;
 	return {

@@ -232,6 +232,14 @@ for (const [kind, spec, end] of [
 	});
 }
 
+test('a fault that has come back while the receiver was away is the last word', async () => {
+	const { runFor, received, repair } = openBrokenOutbox();
+	for (const spec of [withoutMasakari, {}, withoutMasakari]) await runFor(1500, spec);
+	repair();
+	await runFor(1800, withoutMasakari);
+	assert.deepEqual(received, ['controller-fails', 'controller-back', 'controller-fails']);
+});
+
 test('an alert that is stored as lost is sent while its cause lasts', async () => {
 	const { runFor, received, repair, change } = openBrokenOutbox();
 	await runFor(300, heldHost);

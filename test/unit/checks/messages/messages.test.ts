@@ -100,7 +100,7 @@ const withoutStorage = {
 	holds: [{ gate: 'together', kind: 'fell-together', others: ['n2'], power: null }],
 } as const;
 for (const [caveat, pattern, applies, appliesNot] of [
-	['the loss of local disks', /erasing local disks/, {}, { hasSharedDisks: true }],
+	['the loss of local disks', /erases local disks/, {}, { hasSharedDisks: true }],
 	['a power-off by hand', /power n1 off/, {}, stepsFor('held-by-together', withoutStorage, 'bmc')],
 	[
 		'an evacuated host that may run',
