@@ -89,8 +89,7 @@ export interface Causes {
 	'clock-wrong': { seconds: Seconds };
 	/** So many VMs would lose their local disks. */
 	'local-disks': { vms: number };
-	/** Cinder keeps the volumes of this backend on the host's own disks. */
-	/** With `isUnknown`, Cinder has never shown whether that backend is on the host's own disks. */
+	/** Cinder keeps the volumes of this backend on the host's own disks. With `isUnknown`, it has never shown where. */
 	'serves-volumes': { backend: string; isUnknown?: boolean };
 	/** The VMs of the host are not known. `error` is null if Nova has not been queried yet. */
 	'disks-unknown': { error: string | null };

@@ -92,8 +92,8 @@ export const isStoppedOrBroken = (vm: ShownVm): boolean =>
 
 /**
  * Whether a VM on a failed host was running, and so has to run again. Its power state shows that whatever
- * its status is: a failed migration or rebuild leaves a guest that serves in `ERROR`. Only the guest of a
- * rescue does not count. A task says nothing, because that host has not carried it out.
+ * its status is: a failed migration or rebuild leaves a guest that serves in `ERROR`. Only a VM that is
+ * paused, in rescue or deleted does not count. A task says nothing, because that host has not carried it out.
  */
 export function wasRunning({ status, power }: ShownVm): boolean {
 	const meaning = byStatus.get(status);

@@ -44,6 +44,13 @@ testInvalidConfigs([
 		],
 	},
 	{
+		name: 'evacuate_vms: auto with kept disks, and without forced_down',
+		text: `${minimalConfig}evacuate_vms: auto\nfencing: { mode: verify, force_down: false }\nvm_disks: ask\n`,
+		expected: [
+			'6:15: evacuate_vms: auto with vm_disks: ask needs fencing.force_down, which keeps new VMs off a fenced host',
+		],
+	},
+	{
 		name: 'vm_disks: ask without Keystone',
 		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
 		expected: [

@@ -77,7 +77,8 @@ function cleanUpStep(returning: ReturningHost, service: ComputeService): ReturnS
 	if (!service.isForcedDown) return drainFirst(endangered, host);
 	// Nova migrates no VM off a host that is forced down, and does not clear that flag beside an old copy.
 	const ofOthers = evacuations.filter(({ vm }) => !endangered.some(({ id }) => id === vm));
-	if (countOldCopies(ofOthers) === 0) return { kind: 'force-up', service };
+	// A host that is enabled, as after a recovery that has kept its disks, would be in service without that flag.
+	if (countOldCopies(ofOthers) === 0 && !service.isEnabled) return { kind: 'force-up', service };
 	const why = reasons.restartRemovesGuests(endangered.map(({ name }) => name));
 	return { kind: 'refuse', why, remedy: reasons.stopBeforeRestart };
 }

@@ -155,7 +155,7 @@ export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored'>) =>
  * VMs meanwhile.
  */
 export function powerOffObjection(
-	{ nova }: Incident,
+	{ nova, keeps_disks }: Incident,
 	status: NotificationStatus | null,
 	service: ComputeService | null,
 	wasLeftOn = false,
@@ -167,8 +167,8 @@ export function powerOffObjection(
 		if (service === null) return reasons.serviceUnknown;
 		return service.isForcedDown ? null : reasons.inServiceAgain;
 	}
-	// Masakari disables the host as soon as it takes up the notification.
-	if (service === null) return status === 'new' ? reasons.serviceUnknown : null;
+	// Masakari disables the host as soon as it takes up the notification, unless that keeps the disks.
+	if (service === null) return status === 'new' || keeps_disks ? reasons.serviceUnknown : null;
 	// A host that is disabled or forced down gets no VMs. Any other host may be powered off only if
 	// Masakari has yet to begin, Nova still has the host down, and no earlier objection has left it
 	// running.

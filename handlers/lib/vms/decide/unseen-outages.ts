@@ -36,14 +36,15 @@ import { followsLossOfKv, lastHubGap, recentLossOfKv } from './unobserved.ts';
  * Returns this controller's last observation gap, unless the others have observed the hosts meanwhile. Half
  * the controllers must have had a gap, and no majority, because one that has rebooted may have lost its record.
  * A controller whose agent was stopped records none either. So one gap is enough if it has not cost this
- * controller its view, which shows that the hub had no leader.
+ * controller its view, as when the hub had no leader.
  */
 export function unobservedGap(world: World, outage: HubOutage | null = world.hubOutage) {
 	const { hub } = world.settings;
 	const views = liveViews(world);
 	const withGap = views.filter(([, { gaps }]) => gaps[hub]?.length);
-	const hadNoLeader = outage?.hasKeptView && world.uptime - outage.ended < timers.stormCooldown;
-	return hadNoLeader || 2 * withGap.length >= views.length ? lastHubGap(world) : undefined;
+	const mayHaveHadNoLeader =
+		outage?.hasKeptView && world.uptime - outage.ended < timers.stormCooldown;
+	return mayHaveHadNoLeader || 2 * withGap.length >= views.length ? lastHubGap(world) : undefined;
 }
 
 /**
