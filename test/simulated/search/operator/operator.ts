@@ -167,6 +167,9 @@ export class Operator {
 			isUnchanged &&
 			world.history('vms-readable').isTrue
 		)
-			this.#verdicts.judge('bad-advice/refused', `${line} GOT: ${text.replaceAll('\n', ' ')}`);
+			this.#verdicts.judge('bad-advice/refused', `${line} GOT: ${text.replaceAll('\n', ' ')}`, {
+				'disabled-by-an-operator': () =>
+					name === 'return' && hosts.some((host) => world.history('disabled-by-hand', host).was()),
+			});
 	}
 }

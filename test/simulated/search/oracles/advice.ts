@@ -7,9 +7,11 @@ import type { Verdicts } from './verdicts.ts';
 
 const lastWordOn = (world: World, host: string) => world.lastEventOf(host)?.text ?? 'no event';
 
-/** An unmarked VM can be started only on its own host, which the operator may be unable to bring back. */
+/** An unmarked VM can be started only on its own host, which the operator may be unable to bring back, or a colleague has disabled. */
 const awaitsRepair = ({ history }: World, host: string) =>
-	!history('running', host).isTrue || !history('reachable', host).isTrue;
+	!history('running', host).isTrue ||
+	!history('reachable', host).isTrue ||
+	history('disabled-by-hand', host).was();
 
 /** This is also judged before the tail, whose repairs nobody has asked for. */
 export function judgeVmsAfterAdvice(world: World, verdicts: Verdicts): void {
@@ -68,6 +70,7 @@ export function judgeEnding(world: World, verdicts: Verdicts, findings: readonly
 				awaited.some(
 					(host) =>
 						alarm.code === 'host-reported' ||
+						(alarm.code === 'vms-stopped' && history('disabled-by-hand', host).was()) ||
 						('mail' in alarm && alarm.hosts.length > 1 && alarm.hosts.includes(host)),
 				),
 		});
