@@ -56,7 +56,8 @@ const maxUntoldSeconds = 180;
 
 /** Whether the page gives this command, for whichever hosts. */
 function givesCommand({ fix: given, text }: SentEvent, fix: string, host: string): boolean {
-	const words = fix.split(' ').filter((word) => word !== host);
+	// A host can always be switched on by hand.
+	const words = fix.split(' ').filter((word) => word !== host && word !== '--power-on');
 	// To cut the power and run `--is-off` also works once the BMC answers again, so that needs no page.
 	const told = `${given} ${text}`.replace('--is-off', '--is-off --power-off');
 	return words.every((word) => told.includes(word));
