@@ -96,8 +96,8 @@ describe('with evacuate_vms: auto on three controllers', { concurrency: true }, 
 		await second.setRoom(['s1']);
 		await untilRecords(second, 1, 'failed').finally(release);
 		await second.setRoom(['s2']);
-		await Promise.all([first, second].map(untilAllClear));
-		assert.deepEqual([await readGuests(first), await readGuests(second)], [['s1'], ['s2']]);
+		// The good news of a host in a group's page may wait for the other stories' hosts.
+		await Promise.all([untilGuests(first, 's1'), untilGuests(second, 's2')]);
 		assert.ok(!pagesOf(second).some(({ code }) => code === 'evacuated-twice'));
 	});
 
