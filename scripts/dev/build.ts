@@ -90,10 +90,15 @@ async function bundle(entryPoints: readonly string[], workDir: string): Promise<
 		await mkdir(dirname(path), { recursive: true });
 		// The bundle is loaded every few seconds, so it is minified. Doing that in a separate step
 		// keeps the top-level names for stack traces.
-		const { code } = await transform(text.replace(/^#!.*\n/, ''), {
+		const minified = await transform(text.replace(/^#!.*\n/, ''), {
 			minify: true,
 			target: 'node26',
 		});
+		// The launcher reads only ASCII, and esbuild leaves other characters in regular expressions as they are.
+		const code = minified.code.replace(
+			/[\u0080-\uffff]/g,
+			(character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+		);
 		const hash = createHash('sha256').update(code).digest('hex');
 		await writeFile(codePath, `${code}// ${hash}`);
 		await writeFile(path, `#!/usr/bin/env node\n${launcherCode}`);

@@ -93,6 +93,13 @@ describe('executables', { concurrency: 3 }, () => {
 		assert.match(unknown, /the configuration has management, tenant, storage$/);
 	});
 
+	test('a bundle recognises characters beyond ASCII as its source does', async () => {
+		const text = 'hosts: { exclude: [“n1”] }\n';
+		const args = ['validate', '--config', writeFile('hostmonitor.yaml', text)];
+		const { stdout, stderr } = await runBundle('scripts/hostmonitor', args, '');
+		assert.match(`${stdout}${stderr}`, /typographic quote/);
+	});
+
 	test("V8's code cache is reused, and rebuilt if it belongs to other code, or is damaged", async () => {
 		const CACHE_DIRECTORY = join(shared.controller.dir, 'compiled');
 		mkdirSync(CACHE_DIRECTORY);
