@@ -33,6 +33,8 @@ export const computeHosts = ['n1', 'n2', 'n3'] as const;
 /** Further hosts and segments, and changes to the default settings. */
 interface OpenStackCloudOptions {
 	readonly gossip?: CloudOptions['gossip'];
+	/** The hosts with a nova-compute. Default: `computeHosts`. */
+	readonly computes?: readonly string[];
 	/** Hosts that never had a VM. They have agents, and are in a segment of Masakari. */
 	readonly hostsWithoutVms?: readonly string[];
 	/** Further segments of Masakari. Their hosts have no agents. */
@@ -48,6 +50,7 @@ interface OpenStackCloudOptions {
 /** Starts OpenStack and Consul, without hostmonitor. */
 export async function startOpenStackCloud({
 	gossip = 'default',
+	computes = computeHosts,
 	hostsWithoutVms = [],
 	segments = [],
 	masakariWaitSeconds = 10,
@@ -58,7 +61,7 @@ export async function startOpenStackCloud({
 		...segments,
 	];
 	const openstack = await startOpenStack({
-		computes: computeHosts,
+		computes,
 		segments: allSegments,
 		masakariWaitSeconds,
 		hasDefaultNovaTimeouts,
@@ -73,7 +76,7 @@ export async function startOpenStackCloud({
 		// dead.
 		const env = { OS_CLIENT_CONFIG_FILE: openstack.cloudsFile };
 		const cloud = await startCloud({
-			computes: [...computeHosts, ...hostsWithoutVms],
+			computes: [...computes, ...hostsWithoutVms],
 			gossip,
 			env,
 			args: ['-ui'],
