@@ -14,13 +14,16 @@ import { timersMs } from '../../model/timers.ts';
 import type { World } from '../../model/world.ts';
 import { hasRecoverOverride, recoverOf } from './recover-override.ts';
 
+type PowerOffOrder = NonNullable<Incident['power_off_order']>;
+
 /** An order that was replaced, was withdrawn or has expired unused stays in the incident only for the history. */
-const hasLedToReport = ({ at }: { readonly at: number }, incident: Incident): boolean =>
-	incident.recover?.at === at &&
-	(wasPowerOffSent(incident) || incident.attempt.committed_at - at <= timersMs.recoverLifetime);
+function hasLedToReport({ at, was_used }: PowerOffOrder, incident: Incident): boolean {
+	const isInTime = was_used || incident.attempt.committed_at - at <= timersMs.recoverLifetime;
+	return incident.recover?.at === at && (isInTime || wasPowerOffSent(incident));
+}
 
 /** Returns the order that applies to the host now, or null. */
-function powerOffOrderOf(host: string, world: World): Incident['power_off_order'] | null {
+function powerOffOrderOf(host: string, world: World): PowerOffOrder | null {
 	const incident = world.stored.incidents[host]?.value;
 	const copy = incident?.power_off_order;
 	if (incident?.state === 'notified') return copy && hasLedToReport(copy, incident) ? copy : null;
@@ -45,5 +48,7 @@ export const fencingOf = (host: string, fencing: EnabledFencing, world: World): 
 /** Returns the incident with a copy of the host's order, if it has one. */
 export function withPowerOffOrder(incident: Incident, host: string, world: World): Incident {
 	const order = powerOffOrderOf(host, world);
-	return order ? { ...incident, power_off_order: order } : incident;
+	if (order === null) return incident;
+	const use = incident.state === 'notifying' && { was_used: true };
+	return { ...incident, power_off_order: { ...order, ...use } };
 }
