@@ -4,12 +4,13 @@
  */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { causeInAgentOutput } from '#core/io/fence/failure-causes.ts';
 import { openFence } from '#core/io/fence/fence-agents.ts';
+import type { Fence } from '#core/io/fence/power-control.ts';
 import {
 	type Bmc,
 	bmcPassword,
@@ -39,6 +40,22 @@ function openTestFence(options: Bmc['options'] = bmc.options, timeoutMs = 60_000
 
 test('a host that is on is read as on', async () => {
 	assert.deepEqual(await openTestFence().readPower('n1'), { kind: 'on' });
+});
+
+test('after an "on", ipmitool may confirm that without the agent, but only the agent says "off" (I10)', async (t) => {
+	t.after(() => bmc.setPower('on'));
+	const [file, agent] = [join(dir, 'broken.yaml'), join(dir, 'fence_ipmilan')];
+	writeFileSync(agent, '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+	const hosts = { n1: { agent, options: bmc.options } };
+	writeFileSync(file, JSON.stringify({ hosts }), { mode: 0o600 });
+	const withBrokenAgent = openFence(file, { timeoutMs: 60_000, signal: t.signal });
+	const read = async (fence: Fence, expectsOn = true) =>
+		(await fence.readPower('n1', Infinity, { expectsOn })).kind;
+	assert.equal(await read(withBrokenAgent), 'on');
+	assert.equal(await read(withBrokenAgent, false), 'error');
+	bmc.setPower('off');
+	assert.equal(await read(withBrokenAgent), 'error');
+	assert.equal(await read(openTestFence()), 'off');
 });
 
 test('a host is powered off, reads as off, and is powered off again without harm', async () => {

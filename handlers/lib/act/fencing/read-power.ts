@@ -52,6 +52,7 @@ const maxHostsInProgress = 8 * maxParallelFenceAgents;
 export async function readBmcs(
 	{ clock, fence, fenceEndDeadline }: Pick<Context, 'clock' | 'fence' | 'fenceEndDeadline'>,
 	hosts: Iterable<string>,
+	wasOn = (_host: string) => false,
 ) {
 	const readings = new Map<string, PowerReading | null>();
 	const runs = new Map<string, Period[]>();
@@ -59,7 +60,8 @@ export async function readBmcs(
 		const remainingMs = (fenceEndDeadline - clock.uptime()) * 1000;
 		if (remainingMs <= 0) return null;
 		const onAnswer = (run: Period) => void runs.getOrInsert(host, []).push(run);
-		const reading = await fence.readPower(host, remainingMs, { isRoutine: true, onAnswer });
+		const options = { isRoutine: true, expectsOn: wasOn(host), onAnswer };
+		const reading = await fence.readPower(host, remainingMs, options);
 		return reading.kind === 'error' && reading.isDeviceBusy ? null : reading;
 	};
 	await mapWithLimit([...hosts], maxHostsInProgress, async (host) => {
@@ -99,7 +101,8 @@ export async function recordPowerInStorm({ view, world }: Plan, context: Context
 	);
 	if (hosts.length === 0) return;
 	const from = clock.uptime();
-	const { readings, runs } = await readBmcs(context, hosts);
+	const wasOn = (host: string) => view.hosts.get(host)?.power?.answer === 'on';
+	const { readings, runs } = await readBmcs(context, hosts, wasOn);
 	const to = clock.uptime();
 	// Each host gets the times of its own reading, because the last host on a PDU is read long after
 	// the first.

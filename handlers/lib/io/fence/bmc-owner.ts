@@ -24,6 +24,10 @@ const withTimeout = (limits: FenceLimits): FenceLimits => ({
 	signal: AbortSignal.any([limits.signal, AbortSignal.timeout(Math.ceil(limits.timeoutMs))]),
 });
 
+/** Whether the device is an IPMI BMC, and says "on" to ipmitool. False proves nothing. */
+export const saysOnByIpmi = async (agent: FenceAgent, limits: FenceLimits): Promise<boolean> =>
+	protocolOf(agent) === 'ipmi' && (await isOnByIpmi(agent, withTimeout(limits)));
+
 /** `read` and `readWithPower` add a host to `owners`. No function rejects. */
 export function openBmcOwners(agents: FenceAgents) {
 	const identities = new Map(
@@ -81,7 +85,7 @@ export function openBmcOwners(agents: FenceAgents) {
 		const answers = await read(host, limits);
 		const isOn = async (agent: FenceAgent, i: number) => {
 			if (answers[i] === null) return false;
-			if (protocolOf(agent) === 'ipmi') return await isOnByIpmi(agent, withTimeout(limits));
+			if (protocolOf(agent) === 'ipmi') return await saysOnByIpmi(agent, limits);
 			return (answers[i] ?? (await readRedfishIdentity(agent, limits)))?.isOn === true;
 		};
 		return (await Promise.all(devices.map(isOn))).every(Boolean);

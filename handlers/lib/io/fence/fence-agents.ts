@@ -24,9 +24,10 @@ import {
 } from '../../schema/files/fencing-file.ts';
 import { systemClock } from '../clock.ts';
 import { loadFencing } from '../config/load-config.ts';
-import { openBmcOwners } from './bmc-owner.ts';
+import { openBmcOwners, saysOnByIpmi } from './bmc-owner.ts';
 import type { DeviceLocks } from './device-queue.ts';
 import type { BmcTrust, Outlet } from './guarded-outlets.ts';
+import { prepareIpmitoolHome } from './ipmi.ts';
 import { type Fence, powerControl } from './power-control.ts';
 import { withSystemOfHost } from './redfish.ts';
 import { readStatus, switchPower } from './run-fence-agent.ts';
@@ -102,6 +103,11 @@ export function openFence(
 	const resolvedNames = new Map<string, Promise<string>>();
 	let otherHostOf: ReturnType<typeof otherHostFinder> | undefined;
 	const ownersOf = new WeakMap<FenceAgents, ReturnType<typeof openBmcOwners>>();
+	let ipmitoolHome: string | undefined;
+	const saysOn = (entry: FenceAgent, limitMs: number) => {
+		ipmitoolHome ??= options.cacheDir && prepareIpmitoolHome(options.cacheDir);
+		return saysOnByIpmi(entry, { timeoutMs: limitMs, signal, ipmitoolHome });
+	};
 	const outletOf = (
 		entry: FenceAgent,
 		{ host, entryOfHost, all }: Exclude<ReturnType<typeof findEntry>, string>,
@@ -114,8 +120,13 @@ export function openFence(
 		return {
 			refusal: refusalOfAgent(entry),
 			device: () => deviceIdOf(entry, resolvedNames),
-			read: async (limitMs) => {
-				const run = await prepare(limitMs);
+			read: async (limitMs, expectsOn) => {
+				// ipmitool takes a tenth of an agent's CPU time, but only an agent's "off" is a proof. Both share
+				// the limit, so a slow BMC may miss one reading. A fallback's "on" would then hide its "off" for good.
+				const asksFirst = expectsOn && entryOfHost.fallback.length === 0;
+				const startedAt = performance.now();
+				if (asksFirst && (await saysOn(entry, limitMs))) return { kind: 'on' };
+				const run = await prepare(asksFirst ? limitMs - (performance.now() - startedAt) : limitMs);
 				return run.ok ? readStatus(run.agent, run.limits) : { kind: 'error', ...run.why };
 			},
 			readOwner: (limitMs) => {

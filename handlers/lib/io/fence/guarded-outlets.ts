@@ -22,7 +22,7 @@ export interface Outlet {
 	readonly refusal?: string | null;
 	/** Returns the id of the device that is logged in to. */
 	device(): Promise<string>;
-	read(timeoutMs: number): Promise<PowerReading>;
+	read(timeoutMs: number, expectsOn?: boolean): Promise<PowerReading>;
 	switch(action: 'off' | 'on', timeoutMs: number): Promise<PowerOffResult>;
 	/** Returns the machine whose identity the device has, or null if nothing is proven. */
 	readOwner?(timeoutMs: number): Promise<string | null>;
@@ -90,9 +90,9 @@ export function openOutletGuard(clock: Pick<Clock, 'uptime'>, trust: BmcTrust | 
 			return distrust ? reasons.bmcWrong(wrongBmcFacts(distrust)) : null;
 		}
 
-		async function read(limitMs: number): Promise<PowerReading> {
+		async function read(limitMs: number, expectsOn?: boolean): Promise<PowerReading> {
 			const startedAt = clock.uptime();
-			const reading = await outlet.read(limitMs);
+			const reading = await outlet.read(limitMs, expectsOn);
 			if (reading.kind === 'on' && isPrimary && distrustOf(host)?.kind === 'long-silent') {
 				hasSaidOn.add(host);
 				await trust?.recordPowerOn?.(host);

@@ -26,6 +26,8 @@ import {
 interface ReadOptions {
 	/** A routine reading has low priority: it waits while a recovery needs the device. */
 	readonly isRoutine?: boolean;
+	/** The last reading was "on", so the BMC may be asked without its agent whether that is still so. */
+	readonly expectsOn?: boolean;
 	/** Further time for the fallback. Without it, the primary outlets get only half of the call's limit. */
 	readonly fallbackMs?: number;
 	/** Instead of that half: the time of the primary outlets, if there is a fallback. */
@@ -117,7 +119,7 @@ async function readOutlet(outlet: Outlet, call: Call): Promise<PowerReading> {
 		const began = clock.uptime();
 		const leftSeconds = endsAt - began + (call.sharesWait ? (began - queuedAt) / 2 : 0);
 		const limitMs = Math.min(call.timeoutMs, Math.max(minRunMs(call), leftSeconds * 1000));
-		const reading = await outlet.read(limitMs);
+		const reading = await outlet.read(limitMs, call.expectsOn);
 		if (reading.kind !== 'error') call.onAnswer?.({ began, ended: clock.uptime() });
 		return reading;
 	});

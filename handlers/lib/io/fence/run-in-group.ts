@@ -29,7 +29,7 @@ export interface FenceLimits {
 	readonly timeoutMs: number;
 	readonly signal: AbortSignal;
 	/** The result of `prepareIpmitoolHome`. */
-	readonly ipmitoolHome?: string;
+	readonly ipmitoolHome?: string | undefined;
 }
 
 export const agentEnvironment = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' };
