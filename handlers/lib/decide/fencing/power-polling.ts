@@ -72,10 +72,12 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 			fencing.mode === 'verify' && decisionGates.some((gate) => isHeldBy(state, gate));
 		const needsReading = isHeldByStormGates(state) || hasStormReading || awaitsDecision;
 		// Skip a host with a `recover` override if it is declared off, or can be blocked in Ceph. Its
-		// dead BMC would delay every check while a rack is being recovered.
-		const needsNoBmc = world.stored.annotations['said-off'][host] || fencing.block !== undefined;
-		if (needsNoBmc && hasRecoverOverride(world, host)) return false;
+		// dead BMC would delay every check while a rack is being recovered. So would a BMC that we have
+		// switched off, and that the host's own steps read.
 		const incident = world.stored.incidents[host]?.value;
+		const needsNoBmc = world.stored.annotations['said-off'][host] || fencing.block !== undefined;
+		if ((needsNoBmc || isPowerOffCommitted(incident)) && hasRecoverOverride(world, host))
+			return false;
 		if (!isFailedOrUnknown(state) || hasConfirmedBlock({ host, incident }, world.stored))
 			return false;
 		return (
