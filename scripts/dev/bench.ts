@@ -23,12 +23,14 @@
  *
  * And so does `npm run bench -- storm [HOSTS…]`, which needs root. It measures large outages.
  * `npm run bench -- cost [--base DIST] [HOSTS…]` measures each check and command in the recommended configuration.
+ * `npm run bench -- rack` simulates each command that can name a rack, for 1 and for 40 hosts.
  * `npm run bench -- trouble [--base DIST]` measures whether trouble in one place slows work elsewhere.
  */
 
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { root } from '#cli/repository.ts';
+import { fencingToolsDir } from '#test/support/fence/bmc.ts';
 import { runBundled } from '#test/support/simulator/bundle.ts';
 import { measureCapacityCheck } from './bench/capacity.ts';
 import { measureController } from './bench/controller.ts';
@@ -194,13 +196,23 @@ async function benchmarkInLab(name: string, setup: string, wrapper: string): Pro
 	return exitCode;
 }
 
-async function benchmarkInNamespace(name: string, args: readonly string[]): Promise<number> {
+/** An installed ipmitool parses this folder's list of vendors at each start. The unpacked one would not find it. */
+const withVendorList = ['sh', '-c', 'mount --bind "$0" /usr/share/misc && exec "$@"'].concat(
+	join(fencingToolsDir, 'usr/share/misc'),
+);
+
+/** The mounts of `prefix` end with the namespace. */
+async function benchmarkInNamespace(
+	name: string,
+	args: readonly string[],
+	prefix: readonly string[] = [],
+): Promise<number> {
 	const node = join(await fetchNode(), 'bin/node');
 	const { exitCode = 1 } = await execa({
 		cwd: root,
 		stdio: 'inherit',
 		reject: false,
-	})`sh test/support/bin/partition ${node} --import tsx scripts/dev/bench/${name}.ts ${args}`;
+	})`sh test/support/bin/partition ${prefix} ${node} --import tsx scripts/dev/bench/${name}.ts ${args}`;
 	return exitCode;
 }
 
@@ -213,7 +225,7 @@ async function main(): Promise<number> {
 	if (process.argv[2] === 'cost') {
 		for (const setup of ['fencing', 'fping'])
 			await execa({ cwd: root, stdio: 'inherit' })`sh test/support/setup/${setup}`;
-		return await benchmarkInNamespace('cost', process.argv.slice(3));
+		return await benchmarkInNamespace('cost', process.argv.slice(3), withVendorList);
 	}
 	if (process.argv[2] === 'trouble') {
 		if (process.argv.includes('--real-nova'))
@@ -223,6 +235,7 @@ async function main(): Promise<number> {
 	if (process.argv[2] === 'year')
 		return await runBundled('scripts/dev/bench/year/main.ts', process.argv.slice(3));
 	if (process.argv[2] === 'drain') return (await benchmarkDrain()) ? 0 : 1;
+	if (process.argv[2] === 'rack') return await runBundled('scripts/dev/bench/rack.ts', []);
 	const printer = openPrinter({ isJson: false });
 	if (process.argv[2] === 'reaches') return (await benchmarkReachChecks(printer)) ? 0 : 1;
 	const node = join(await fetchNode(), 'bin/node');

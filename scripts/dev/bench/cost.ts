@@ -174,7 +174,9 @@ async function measureCloud(hostCount: number, dist: string): Promise<Figures> {
 		await measureRest(cloud, figures);
 		await measureForecasts(cloud, figures);
 		await cloud.crash(cloud.names.slice(0, Math.min(rackSize, Math.floor(hostCount / 3))));
+		// The second cycle makes the first reading of the rack's BMCs, which costs more than the later ones.
 		for (const name of ['pipeline', 'masakari'] as const) await cloud.runCheck(name);
+		figures.set('a rack down: check pipeline, once', figuresOf(await cloud.runCheck('pipeline')));
 		await measureEach('a rack down', cloud, figures);
 	} finally {
 		await cloud.close();
