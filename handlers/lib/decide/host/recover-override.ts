@@ -6,7 +6,7 @@
 
 import type { EpochMs } from '../../base/time.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import { isEvacuating, proofSourceOf } from '../../model/incident.ts';
+import { isEvacuating } from '../../model/incident.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type Stored, type World } from '../../model/world.ts';
@@ -49,11 +49,11 @@ export function recoverOf(host: string, { recover, incidents }: Stored): HostOve
  * order must cut no power, because somebody may have switched the host on for its repair.
  */
 function isBeingWorkedOff({ at }: HostOverride, host: string, { stored, now }: World): boolean {
-	const incident = stored.incidents[host]?.value;
-	const { power, doubt, readings = 0 } = incident?.fencing ?? {};
+	const { power, proven_at, doubt } = stored.incidents[host]?.value.fencing ?? {};
+	// `power` is the BMC's last answer, which a failed reading leaves as it is.
+	if (power !== 'off' || proven_at === undefined || doubt !== undefined) return false;
 	// Nothing checks an operator's word again, so it must not last longer (I10).
-	const isProvenByBmc = readings > 0 && !!incident && proofSourceOf(incident) === 'bmc';
-	if (!isProvenByBmc || power === 'on' || doubt !== undefined) return false;
+	if (stored.annotations['said-off'][host]?.value.at === at) return false;
 	const isNear = (a: number | undefined, b: number) =>
 		a !== undefined && Math.abs(a - b) < timersMs.recoverLifetime;
 	return Object.values(stored.incidents).some(
