@@ -152,7 +152,9 @@ export async function readVmsIntoWorld<W extends World>(
 	if (!needsVmLists(world.settings)) return world;
 	const { nova, heldVms } = context;
 	const evaluated = evaluateHosts(world);
-	const hosts = [...new Set([...hostsNeedingVmList(evaluated, world.settings), ...freshHosts])];
+	// The hosts of a step may be beyond the limit of a cycle, and their lists must reach its last observation.
+	const further = [...freshHosts, ...(cached?.keys() ?? [])];
+	const hosts = [...new Set([...hostsNeedingVmList(evaluated, world.settings), ...further])];
 	const waiting = [...evaluated.values()].flatMap((facts) =>
 		isOnlyWaiting(facts, world) ? facts.host : [],
 	);

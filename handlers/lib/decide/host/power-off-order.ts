@@ -47,8 +47,11 @@ export const fencingOf = (host: string, fencing: EnabledFencing, world: World): 
 
 /** Returns the incident with a copy of the host's order, if it has one. */
 export function withPowerOffOrder(incident: Incident, host: string, world: World): Incident {
-	const order = powerOffOrderOf(host, world);
-	if (order === null) return incident;
-	const use = incident.state === 'notifying' && { was_used: true };
-	return { ...incident, power_off_order: { ...order, ...use } };
+	const inForce = powerOffOrderOf(host, world);
+	const order = inForce ?? incident.power_off_order;
+	if (!order) return incident;
+	// Only the last attempt counts. An order that a failed one has used may have expired since.
+	const { was_used: _, ...unused }: PowerOffOrder = order;
+	if (incident.state !== 'notifying') return { ...incident, power_off_order: order };
+	return { ...incident, power_off_order: { ...unused, ...(inForce && { was_used: true }) } };
 }

@@ -10,7 +10,7 @@ import { isEvacuating } from '../../model/incident.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type Stored, type World } from '../../model/world.ts';
-import { lastState, returnedAt } from './state.ts';
+import { lastState, liveViews, returnedAt } from './state.ts';
 
 /**
  * Whether an override looks as the command writes it: it lasts at most `timers.recoverLifetime`,
@@ -48,12 +48,17 @@ export function recoverOf(host: string, { recover, incidents }: Stored): HostOve
  * its BMC has proven off, as long as hosts are being evacuated that were ordered with it, or at about that time. Such an
  * order must cut no power, because somebody may have switched the host on for its repair.
  */
-function isBeingWorkedOff({ at }: HostOverride, host: string, { stored, now }: World): boolean {
-	const { power, proven_at, doubt } = stored.incidents[host]?.value.fencing ?? {};
-	// `power` is the BMC's last answer, which a failed reading leaves as it is.
+function isBeingWorkedOff({ at, power_off }: HostOverride, host: string, world: World): boolean {
+	const { stored, settings, now } = world;
+	const { power, proven_at, doubt, offs } = stored.incidents[host]?.value.fencing ?? {};
+	// `power` is the BMC's last answer to a round, which a failed reading leaves as it is.
 	if (power !== 'off' || proven_at === undefined || doubt !== undefined) return false;
 	// Nothing checks an operator's word again, so it must not last longer (I10).
 	if (stored.annotations['said-off'][host]?.value.at === at) return false;
+	// A host that was off by itself gets a power-off as soon as the controllers no longer read it as off.
+	const answers = liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power?.answer ?? []);
+	const mayGetPowerOff = !offs && (!!power_off || settings.fencing.mode === 'power-off');
+	if (mayGetPowerOff && (answers.includes('on') || !answers.includes('off'))) return false;
 	const isNear = (a: number | undefined, b: number) =>
 		a !== undefined && Math.abs(a - b) < timersMs.recoverLifetime;
 	return Object.values(stored.incidents).some(
