@@ -176,16 +176,22 @@ for (const [what, requests, state, hasPercentage] of [
 	['nobody has touched it since', [november(1)], {}, false],
 	['it was started only within that period', [november(10, 3)], {}, false],
 	['it was started before that period', [november(6)], {}, true],
+	['no host has answered its start', [november(7)], {}, false],
 	['it has been stopped since before that period', [], { idleSince: november(5) }, true],
 ] as const)
 	test(`a VM without a known end ${hasPercentage ? 'leaves' : 'takes'} a later period's percentage if ${what}`, async () => {
 		const { vms, ...record } = recordOf(november(5), 5, { id: 'old' });
 		const further = [{ ...record, vms: vms.map(({ end, ...vm }) => vm) }] as typeof records;
 		const value = [...lifetimes, { id: 'old', project: bank, from: 0, until: null, ...state }];
-		const log = requests.map((at) => ({ name: 'start', user: 'ann', at }));
+		const log = requests.map((at) => ({ name: 'start', user: 'ann', at, request: 'req-1' }));
+		const started = { name: 'compute_start_instance', host: null, error: null, hasEnded: true };
 		const nova = novaWith({
 			readLifetimes: async () => ({ ok: true, value }),
 			readActions: async () => ({ ok: true, value: log }),
+			readActionEvents: async () => ({
+				ok: true,
+				value: what.startsWith('no host') ? [] : [started],
+			}),
 		});
 		const text = await openCloud({ further }).history(`--by-project ${oneDay}`, nova);
 		assert.equal(/^bank .*%$/m.test(text), hasPercentage);

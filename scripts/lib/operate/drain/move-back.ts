@@ -3,6 +3,7 @@
 import type { EpochMs } from '#core/base/time.ts';
 import { countText } from '#core/messages/text.ts';
 import type { DrainRecord } from '#core/model/annotations.ts';
+import { moveBackWindowMs } from '#core/model/drain.ts';
 import type { Vm } from '#core/model/openstack.ts';
 import { mapWithLimit, maxParallelRequests } from '#core/model/selection.ts';
 import type { Result } from '../../cli/command.ts';
@@ -107,7 +108,9 @@ export async function moveBack(
 			return print(`No VM is moved back: ${unfit}`);
 		}
 		const [to, last] = [service.host, all.world.stored.annotations.drains[host]?.value];
-		const drain = last && endOfDrain(last, service, clock.now()) >= since ? last : undefined;
+		const isRecent =
+			last && clock.now() - endOfDrain(last, service, clock.now()) <= moveBackWindowMs;
+		const drain = isRecent ? last : undefined;
 		const { due, movedSince, atOrigin } = await readFormerVms(to, drain, since, migrator);
 		count.due += due.length;
 		for (const vm of movedSince) print(`${host}: ${vmText(vm)} stays: it has been moved since`);

@@ -4,7 +4,8 @@
  */
 
 import { cinderPoolsKey, type PoolsReading } from '#core/model/cinder.ts';
-import { backendsAfter, servedVolumesIn, werePoolsListed } from '#core/model/stored-pools.ts';
+import { ageOfPoolList, backendsAfter, servedVolumesIn } from '#core/model/stored-pools.ts';
+import { timersMs } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
 import type { Migrator } from './migrate.ts';
 import { patiently } from './patience.ts';
@@ -21,19 +22,23 @@ export async function readServedVolumesLines(
 ): Promise<string[]> {
 	const { readPools } = migrator;
 	if (!readPools) return [];
+	const stored = world.stored.annotations.pools[cinderPoolsKey]?.value ?? null;
+	const isCurrent = ageOfPoolList(stored?.complete_at, world.now) <= timersMs.poolListLifetime;
+	// A backend that is down or disabled shows only in the list of services.
 	const whyUnknown = (reading: PoolsReading) =>
-		reading.ok || werePoolsListed(world.stored) ? null : reading.error;
+		isCurrent ? null : reading.ok ? (reading.servicesError ?? null) : reading.error;
 	const reading = await patiently(migrator, readPools, whyUnknown, waitSeconds);
 	const error = whyUnknown(reading);
 	if (error)
 		return [
 			`No host is ready for a reboot while it is unknown which ones serve volumes (${error}). Mend that, and run this command again.`,
 		];
-	const stored = world.stored.annotations.pools[cinderPoolsKey]?.value ?? null;
 	const pools = backendsAfter(stored, reading);
 	return hosts.flatMap((host) => {
 		const hold = servedVolumesIn(pools, host, world);
 		if (hold?.kind !== 'serves-volumes') return [];
-		return `${host} ${hold.isUnknown ? 'may serve' : 'serves'} the volumes of Cinder's backend ${hold.backend}, so it is not ready for a reboot even without VMs. First migrate those volumes, or stop the VMs that use them, on any host.`;
+		if (hold.isUnknown)
+			return `${host} may serve the volumes of Cinder's backend ${hold.backend}, which shows no pool, so it is not ready for a reboot even without VMs. Start that cinder-volume. If that backend no longer exists, remove its service with \`cinder-manage service remove\`.`;
+		return `${host} serves the volumes of Cinder's backend ${hold.backend}, so it is not ready for a reboot even without VMs. First migrate those volumes, or stop the VMs that use them, on any host.`;
 	});
 }

@@ -1,8 +1,10 @@
 /** Nova knows nothing of a maintenance, and prefers a host that was emptied for one. */
 
+import { updateAnnotation } from '#core/kv/store.ts';
 import { fixes, nameListText } from '#core/messages/text.ts';
 import { rekeyByHost } from '#core/model/host-match.ts';
 import { hostIdOf } from '#core/model/names.ts';
+import type { ComputeService } from '#core/model/openstack.ts';
 import type { Stored } from '#core/model/world.ts';
 import { noteVmsInMaintenance } from '#core/vms/track/note-maintenances.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
@@ -12,6 +14,25 @@ interface Circumstances {
 	readonly known: ReadonlySet<string>;
 	readonly stored: Stored;
 	readonly isDryRun: boolean;
+}
+
+/**
+ * A host that is enabled has left its last drain, although nobody may have noted that. If it is disabled again for this
+ * maintenance, that drain would seem to have lasted until now, and `--move-back` would undo it.
+ */
+async function endForgottenDrains(
+	services: readonly (readonly [string, ComputeService])[],
+	{ annotations }: Stored,
+	{ kv }: OperatorContext,
+) {
+	for (const [host, { isEnabled }] of services)
+		if (isEnabled && annotations.drains[host])
+			await updateAnnotation(
+				kv,
+				'drains',
+				host,
+				(drain) => drain && { ended_at: drain.at, ...drain },
+			);
 }
 
 /**
@@ -26,7 +47,10 @@ export async function compareMaintenanceWithNova(
 	const answer = await operator.nova?.readServices();
 	const all = (answer?.ok ? answer.value : []).map((one) => [hostIdOf(one.host), one] as const);
 	const services = [...rekeyByHost(new Map(all), known)].filter(([host]) => hosts.includes(host));
-	if (!isDryRun) await noteVmsInMaintenance(services, stored, operator).catch(() => {});
+	if (!isDryRun) {
+		await noteVmsInMaintenance(services, stored, operator).catch(() => {});
+		await endForgottenDrains(services, stored, operator).catch(() => {});
+	}
 	const names = answer?.ok
 		? services.flatMap(([, { host, isEnabled }]) => (isEnabled ? host : []))
 		: hosts;
