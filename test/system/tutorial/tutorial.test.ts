@@ -206,7 +206,7 @@ step(
 		const file = '/root/.config/openstack/clouds.yaml';
 		assert.equal(await hosts.sh('h2', `stat -c %U:%a ${file}`), 'root:600');
 		// The playbook's tasks inherit root's variables, also those that run as the agents' user.
-		await hosts.sh('h2', "bash -ic 'runuser -u consul -- hostmonitor status'");
+		await hosts.sh('h2', '. /root/.bashrc && runuser -u consul -- hostmonitor validate');
 	},
 );
 
