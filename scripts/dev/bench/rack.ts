@@ -69,7 +69,7 @@ async function measureCommands(hostCount: number) {
 	for (const host of hosts) cloud.machine(host).enter('hung');
 	await wait(60);
 	const areReported = () => masakari.rows.length === hostCount;
-	await measure('recover --power-off', recover, '--yes --reason bench', areReported);
+	await measure('recover --power-off', recover, '--keep-disks --reason bench', areReported);
 	await until(() => masakari.rows.every(({ status }) => status === 'finished'));
 	await wait(60);
 	await measure('return --power-on', returnHost);
