@@ -186,7 +186,8 @@ export function createService(site: Site, spec: ServiceSpec): Service {
 	let lastChild: ChildProcess | undefined;
 
 	const start = async () => {
-		if (lastChild !== undefined && child === undefined) await untilGroupHasEnded(lastChild);
+		// Otherwise nothing is awaited, because a simulated BMC needs the pid as soon as this call has returned.
+		if (lastChild && !child && signalGroup(lastChild, 0)) await untilGroupHasEnded(lastChild);
 		if (child !== undefined) throw new Error(`${name} runs already`);
 		const started = launch(site, spec, logFile, signals.orphan);
 		child = started;
