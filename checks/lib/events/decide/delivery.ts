@@ -31,7 +31,10 @@ const awaitsItsAlarm = (news: QueuedEvent, queue: EventQueue, now: number): bool
 			(isHostAlarm(alarm) || alarm.code === news.code),
 	);
 
-/** If a controller's alarm overtook the all-clear of its last one, good news would be the last word. */
+/**
+ * If a controller's alarm overtook the all-clear of its last one, good news would be the last word. The alarm waits
+ * for only one try, because a receiver may refuse all good news.
+ */
 const awaitsLastAllClear = (alarm: QueuedEvent, queue: EventQueue, now: number): boolean =>
 	alarm.kind === 'controller-fails' &&
 	queue.some(
@@ -39,6 +42,7 @@ const awaitsLastAllClear = (alarm: QueuedEvent, queue: EventQueue, now: number):
 			news.kind === 'controller-back' &&
 			news.code === alarm.code &&
 			news.at < alarm.at &&
+			news.tries === 0 &&
 			isPending(news, now),
 	);
 

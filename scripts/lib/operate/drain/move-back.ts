@@ -108,9 +108,10 @@ export async function moveBack(
 			return print(`No VM is moved back: ${unfit}`);
 		}
 		const [to, last] = [service.host, all.world.stored.annotations.drains[host]?.value];
-		const isRecent =
-			last && clock.now() - endOfDrain(last, service, clock.now()) <= moveBackWindowMs;
-		const drain = isRecent ? last : undefined;
+		// `return` has no `since`, because a repair may take long. But a drain that was over by then is no part of it.
+		const isOld = clock.now() - (last?.ended_at ?? Infinity) > moveBackWindowMs;
+		const drain =
+			last && !isOld && endOfDrain(last, service, clock.now()) >= since ? last : undefined;
 		const { due, movedSince, atOrigin } = await readFormerVms(to, drain, since, migrator);
 		count.due += due.length;
 		for (const vm of movedSince) print(`${host}: ${vmText(vm)} stays: it has been moved since`);

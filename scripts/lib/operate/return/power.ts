@@ -59,7 +59,8 @@ async function readMovingObjection(host: string, world: World, operator: Operato
 	if (open && open.state !== 'notified')
 		return 'its recovery has begun, and Masakari is yet to be notified.';
 	const record = unreturnedIncident(host, stored);
-	if (record?.keeps_disks && isEvacuating(record)) return 'evacuate_vms is moving its VMs.';
+	if (record?.keeps_disks && isEvacuating(record))
+		return 'evacuate_vms has yet to move its VMs on volumes, unless you acknowledge them.';
 	if (record && isEvacuating(record))
 		return `its evacuation has not ended: the notification ${record.uuid} is "${record.masakari_status ?? 'new'}".`;
 
