@@ -44,7 +44,7 @@ test('an evacuation that finds no room alerts once, before Masakari has given up
 test('with evacuate_vms, that alert says that hostmonitor will try, and one more follows if it cannot', async () => {
 	const { cloud, wait, pages } = await withoutRoom({ evacuate_vms: 'auto', vm_disks: 'shared' });
 	await wait(tenMinutes);
-	assert.match(pages()[0]?.text ?? '', /hostmonitor tries itself/);
+	assert.match(pages()[0]?.text ?? '', /hostmonitor evacuates those that Masakari does not/);
 	cloud.nova.allowsVmActions = false;
 	await wait(1800);
 	assert.match(pages()[1]?.text ?? '', /cannot bring all its VMs back without you/);

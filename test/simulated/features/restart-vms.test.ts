@@ -157,7 +157,7 @@ test('a host that Masakari is not notified of, or still works on, is left alone'
 	const { cloud, run, until, wait } = await startCloud({ features: ['long-grace'] });
 	cloud.machine('n01').fail('hung', 20);
 	await wait(60);
-	assert.match((await run(restartVms, 'n01')).text, /not been notified.*hostmonitor recover/);
+	assert.match((await run(restartVms, 'n01')).text, /not been notified.*hostmonitor explain n01/);
 	await until(() => cloud.masakari.rows[0]?.status === 'running');
 	assert.match((await run(restartVms, 'n01')).text, /Masakari may still move it/);
 	assert.deepEqual(cloud.nova.evacuations, []);

@@ -150,7 +150,8 @@ describe('storage arrays', () => {
 			cloud.power.pdus.set(host, 'pdu');
 			cloud.networks.cut(host, 30);
 		}
-		await cloud.time.runUntil(30 + 9.5 * 60);
+		// The turns at the PDU take up to five minutes, by chance. A second wait would add five more.
+		await cloud.time.runUntil(30 + 10.5 * 60);
 		assert.deepEqual(cloud.bugs, []);
 		assert.deepEqual(cloud.masakari.stoppedNotifications.map(({ host }) => host).sort(), rack);
 	});

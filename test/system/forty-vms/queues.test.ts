@@ -165,7 +165,7 @@ describe('after the death of a host', { concurrency: true }, () => {
 		await lab.setRoom(['s1']);
 		await untilAllClear(lab);
 		assert.deepEqual(
-			pagesOf(lab).filter(({ text }) => !/is trying|tries itself/.test(text)),
+			pagesOf(lab).filter(({ text }) => !/is trying|hostmonitor evacuates those/.test(text)),
 			[],
 		);
 	});
