@@ -7,7 +7,6 @@ import assert from 'node:assert/strict';
 import {
 	assertOneMoverAtATime,
 	failWithoutRoom,
-	ownPagesOf,
 	pagesOf,
 	readGuests,
 	untilAllClear,
@@ -80,7 +79,7 @@ export function testAutoEvacuations(
 		await untilFirstAttemptFailed(lab);
 		await lab.setRoom(['s1']);
 		await untilAllClear(lab);
-		assert.deepEqual([await readGuests(lab), ownPagesOf(lab)], [['s1'], []]);
+		assert.deepEqual([await readGuests(lab), pagesOf(lab)], [['s1'], []]);
 	});
 
 	test('a destination loses its power during the rebuild, and hostmonitor evacuates the VM again', async () => {

@@ -8,7 +8,6 @@ import {
 	allClearsOf,
 	assertNames,
 	failWithoutRoom,
-	ownPagesOf,
 	pagesOf,
 	readGuests,
 	untilAllClear,
@@ -77,7 +76,7 @@ export function testFailedEvacuations(
 		await untilFirstAttemptFailed(lab);
 		await lab.setRoom(['s2']);
 		await untilAllClear(lab);
-		assert.deepEqual([await readGuests(lab), ownPagesOf(lab)], [['s2', 's2', ''], []]);
+		assert.deepEqual([await readGuests(lab), pagesOf(lab)], [['s2', 's2', ''], []]);
 	});
 
 	test('a rebuild whose destination is proven off is repeated without a person having to look', async () => {

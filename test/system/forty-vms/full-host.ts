@@ -75,10 +75,6 @@ export async function assertOneMoverAtATime(lab: Lab): Promise<void> {
 export const pagesOf = (lab: Lab): LabEvent[] =>
 	lab.readEvents().filter(({ level }) => level === 'critical');
 
-/** Leaves out the pages about another story's host, which name this one only as awaiting its retry. */
-export const ownPagesOf = (lab: Lab): LabEvent[] =>
-	pagesOf(lab).filter(({ text }) => !new RegExp(`yet to retry [^.]*\\b${lab.host}\\b`).test(text));
-
 /** Waits until hostmonitor has listed the VMs of an outage that goes on. */
 export const untilListed = (lab: Lab) =>
 	lab.until('the list of VMs', async () => {
