@@ -10,13 +10,9 @@
 import type { UptimeSeconds } from '../../base/time.ts';
 import type { Context } from '../../context.ts';
 import { withNewRound, withProofWithdrawn } from '../../decide/fencing/fencing.ts';
-import {
-	isMissedAnswer,
-	isReadAsOn,
-	powerSeriesOf,
-	withHostPower,
-} from '../../decide/fencing/power-loss.ts';
+import { isMissedAnswer, isReadAsOn, withHostPower } from '../../decide/fencing/power-loss.ts';
 import { isNonPowerProof } from '../../decide/fencing/proof.ts';
+import { powerSeriesOf } from '../../decide/host/power.ts';
 import { fencingOf } from '../../decide/host/power-off-order.ts';
 import { hasRecoverOverride } from '../../decide/host/recover-override.ts';
 import type { StepOf } from '../../decide/steps.ts';

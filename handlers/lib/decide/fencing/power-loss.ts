@@ -21,8 +21,8 @@ import { wrongBmcOf } from '../host/bmc-trust.ts';
 import { suggestsPowerLoss } from '../host/boot.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { acceptsConnections } from '../host/outage.ts';
-import { hasLongBeenOff, offReadingsInView, provesPowerOff } from '../host/power.ts';
-import { graceStartOf, liveViews, phaseOf } from '../host/state.ts';
+import { hasLongBeenOff, offReadingsInView, powerSeriesOf, provesPowerOff } from '../host/power.ts';
+import { graceStartOf, phaseOf } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 
 // Case 1: hosts that failed in a storm
@@ -154,10 +154,6 @@ export function hasFreshPowerLossProof(
 		isSinceFailure && provesPowerOff('early', offReadingsInView(power, uptime), fencing.readings)
 	);
 }
-
-/** Returns the series of all live controllers for a host. */
-export const powerSeriesOf = (host: string, world: World): PowerSeries[] =>
-	liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power ?? []);
 
 /** Whether the last reading of any live controller is `on`. */
 export const isReadAsOn = (host: string, world: World): boolean =>

@@ -13,7 +13,7 @@ import { type Fencing, lastReadingAt } from '../../model/incident.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostState, PowerSeries } from '../../model/view.ts';
 import type { World } from '../../model/world.ts';
-import { isHeldByStormGates } from './state.ts';
+import { isHeldByStormGates, liveViews } from './state.ts';
 
 /** Consecutive readings of `off`. */
 interface OffReadings {
@@ -126,3 +126,7 @@ export function keptPowerSeries(
 	if (answer === 'on') return last.power;
 	return { ...last.power, firstAt: Math.max(firstAt, lastAt - timers.stormPowerOffProof + 1) };
 }
+
+/** Returns the series of all live controllers for a host. */
+export const powerSeriesOf = (host: string, world: World): PowerSeries[] =>
+	liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power ?? []);

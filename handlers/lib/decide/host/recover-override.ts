@@ -10,7 +10,8 @@ import { isEvacuating } from '../../model/incident.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type Stored, type World } from '../../model/world.ts';
-import { lastState, liveViews, returnedAt } from './state.ts';
+import { powerSeriesOf } from './power.ts';
+import { lastState, returnedAt } from './state.ts';
 
 /**
  * Whether an override looks as the command writes it: it lasts at most `timers.recoverLifetime`,
@@ -56,7 +57,7 @@ function isBeingWorkedOff({ at, power_off }: HostOverride, host: string, world: 
 	// Nothing checks an operator's word again, so it must not last longer (I10).
 	if (stored.annotations['said-off'][host]?.value.at === at) return false;
 	// A host that was off by itself gets a power-off as soon as the controllers no longer read it as off.
-	const answers = liveViews(world).flatMap(([, { hosts }]) => hosts.get(host)?.power?.answer ?? []);
+	const answers = powerSeriesOf(host, world).map(({ answer }) => answer);
 	const mayGetPowerOff = !offs && (!!power_off || settings.fencing.mode === 'power-off');
 	if (mayGetPowerOff && (answers.includes('on') || !answers.includes('off'))) return false;
 	const isNear = (a: number | undefined, b: number) =>
