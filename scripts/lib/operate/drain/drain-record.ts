@@ -8,7 +8,9 @@ import { updateAnnotation } from '#core/kv/store.ts';
 import type { DrainRecord } from '#core/model/annotations.ts';
 import { moveBackWindowMs } from '#core/model/drain.ts';
 import type { ComputeService } from '#core/model/openstack.ts';
-
+import type { Stored } from '#core/model/world.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import { endOfDrain } from './decide/obstacles.ts';
 import { askNova, patiently, type Waiter } from './patience.ts';
 
 /** A run on a host that is still disabled continues its drain. So this comes before the host is disabled. */
@@ -39,4 +41,21 @@ export async function noteMigration(host: string, record: number, waiter: Waiter
 export async function noteDrainIsOver(host: string, ended_at: EpochMs, waiter: Waiter) {
 	const withEnd = (before: DrainRecord | null) => before && { ...before, ended_at };
 	await patiently(waiter, () => updateAnnotation(waiter.operator.kv, 'drains', host, withEnd));
+}
+
+/**
+ * A host that is enabled has left its last drain, although nobody may have noted that. If it is disabled again for a
+ * maintenance, that drain would seem to have lasted until now, and `--move-back` would undo it.
+ */
+export async function endForgottenDrains(
+	services: readonly (readonly [string, ComputeService])[],
+	{ annotations }: Stored,
+	{ kv, clock }: OperatorContext,
+) {
+	for (const [host, service] of services) {
+		if (!service.isEnabled || !annotations.drains[host]) continue;
+		const withEnd = (before: DrainRecord | null) =>
+			before && { ...before, ended_at: endOfDrain(before, service, clock.now()) };
+		await updateAnnotation(kv, 'drains', host, withEnd);
+	}
 }

@@ -1,38 +1,18 @@
 /** Nova knows nothing of a maintenance, and prefers a host that was emptied for one. */
 
-import { updateAnnotation } from '#core/kv/store.ts';
 import { fixes, nameListText } from '#core/messages/text.ts';
 import { rekeyByHost } from '#core/model/host-match.ts';
 import { hostIdOf } from '#core/model/names.ts';
-import type { ComputeService } from '#core/model/openstack.ts';
 import type { Stored } from '#core/model/world.ts';
 import { noteVmsInMaintenance } from '#core/vms/track/note-maintenances.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
+import { endForgottenDrains } from '../drain/drain-record.ts';
 
 interface Circumstances {
 	/** All hosts of Consul, with which Nova's names are matched. */
 	readonly known: ReadonlySet<string>;
 	readonly stored: Stored;
 	readonly isDryRun: boolean;
-}
-
-/**
- * A host that is enabled has left its last drain, although nobody may have noted that. If it is disabled again for this
- * maintenance, that drain would seem to have lasted until now, and `--move-back` would undo it.
- */
-async function endForgottenDrains(
-	services: readonly (readonly [string, ComputeService])[],
-	{ annotations }: Stored,
-	{ kv }: OperatorContext,
-) {
-	for (const [host, { isEnabled }] of services)
-		if (isEnabled && annotations.drains[host])
-			await updateAnnotation(
-				kv,
-				'drains',
-				host,
-				(drain) => drain && { ended_at: drain.at, ...drain },
-			);
 }
 
 /**
