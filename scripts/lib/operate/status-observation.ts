@@ -41,7 +41,10 @@ async function withVmsOfCutOffHosts<W extends World>(
 	return { ...world, services, vms: new Map([...lists.flat(), ...(world.vms ?? [])]) };
 }
 
-/** A cycle lists Nova's services only once a host has failed, but they also show a host that is left disabled. */
+/**
+ * Nova's services show a host that a drain has left disabled. `observeAsCommand` lacks them if its listing has
+ * failed, and in a simulation, which has no `diagnostics`.
+ */
 async function withServicesAfterDrain<W extends World>(
 	world: W,
 	{ nova }: OperatorContext,

@@ -108,7 +108,7 @@ export interface Outage {
 
 /** The outcome of an evacuation is Masakari's, also if somebody else has finished it. */
 const outcomesOfEvacuated = {
-	'by-masakari': 'evacuated',
+	'after-notification': 'evacuated',
 	'after-failure': 'evacuation-failed',
 	'after-stall': 'evacuation-stalled',
 	'by-others': 'evacuated',

@@ -36,12 +36,18 @@ export type Stage =
 	  }
 	| { readonly kind: 'evacuation-failed'; readonly reason: 'failed' | 'stalled' }
 	/**
-	 * All VMs run. `after-failure`, `after-stall`: that was not Masakari's work. `stayed`: some are on
-	 * the host itself, which is back. `by-others`: they have moved before any notification of ours.
+	 * All VMs run. `after-notification`: the normal end, also where local disks are kept and Masakari itself moves
+	 * no VM. `after-failure`, `after-stall`: Masakari's evacuation had failed or stalled first. `stayed`: some are
+	 * on the host itself, which is back. `by-others`: they have moved before any notification of ours.
 	 */
 	| {
 			readonly kind: 'evacuated';
-			readonly reason: 'by-masakari' | 'after-failure' | 'after-stall' | 'stayed' | 'by-others';
+			readonly reason:
+				| 'after-notification'
+				| 'after-failure'
+				| 'after-stall'
+				| 'stayed'
+				| 'by-others';
 	  };
 
 type Records = Pick<World, 'stored' | 'settings' | 'now'>;
@@ -56,7 +62,7 @@ export function recordedStageOf(host: string, incident: Incident, world: Records
 	// From release 15, Masakari says `failed` if only its retry has moved the VMs. That is its success.
 	if (hasMovedAllVms(incident)) {
 		const isLater = recoveryStatusOf(incident) !== 'finished' && (vms?.last_at ?? 0) > status_at;
-		return { kind: 'evacuated', reason: isLater ? 'after-failure' : 'by-masakari' };
+		return { kind: 'evacuated', reason: isLater ? 'after-failure' : 'after-notification' };
 	}
 	const list = vmListOf(host, world.stored);
 	if (isEmptied(list) && (list.running_at ?? Infinity) < (incident.notified_at ?? 0))
@@ -96,7 +102,7 @@ export const haveVmsMoved = ({ kind, reason }: Stage): boolean =>
  * moves arrives locked, and is watched for a while.
  */
 export const mustAwaitMasakarisStop = (host: string, { reason }: Stage, world: Records): boolean =>
-	reason !== 'by-masakari' && mayStopMovedVm(vmListOf(host, world.stored), world.now);
+	reason !== 'after-notification' && mayStopMovedVm(vmListOf(host, world.stored), world.now);
 
 /**
  * Whether heartbeats have refuted the host's proof before its evacuation was over, or just after. Later ones usually
