@@ -7,7 +7,7 @@ import type { Installation } from './service.ts';
 /** Where `test/support/setup/openstack-2026.2` installs that release. */
 const VENV = fromRoot('.cache/openstack-2026.2');
 
-export function openStackRelease(): '2026.2' | 'zed' {
+function openStackRelease(): '2026.2' | 'zed' {
 	const release = process.env['OPENSTACK'] || '2026.2';
 	if (release === '2026.2' || release === 'zed') return release;
 	throw new Error(`OPENSTACK=${release}: there are 2026.2 and zed`);
