@@ -1,6 +1,6 @@
 /** Plays the random stories of a seed: to find new faults, and to measure the rate of each harm. */
 
-import { type Case, findSameCause, kindOf } from './causes.ts';
+import { type Case, findSameCause, isOnlyCounted, kindOf } from './causes.ts';
 import { explore } from './explore.ts';
 import { cloudKindOf } from './generator.ts';
 import { readOpenCases } from './kept.ts';
@@ -24,6 +24,8 @@ export async function searchRandomly(
 	for await (const outcome of explore(seed, count, (story) => workers.run(story))) {
 		let hasFailed = false;
 		for (const { harm, text } of outcome.played.violations) {
+			// One story in eight has such a harm, and shrinking it takes dozens of plays.
+			if (isOnlyCounted({ harm, story: outcome.story })) continue;
 			const shrunk = await workers.run(outcome.story, { shrinkTo: harm });
 			const found = { harm, text, story: shrunk.story };
 			const openCase = findSameCause(found, openCases);
