@@ -241,6 +241,16 @@ for (const survivor of ['c1', 'c2', 'c3'])
 		assert.equal(Math.round(total.uncertain_seconds / 60 / Number(total.vms)), 10);
 	});
 
+test('each VM has ten uncertain minutes if the agents of two controllers were stopped for that long', async () => {
+	const { total } = await reportAfter(({ cloud }) => {
+		const { seconds } = cloud.time;
+		for (const name of ['c1', 'c2']) cloud.stopController(name, seconds, seconds + 600);
+	});
+	// The controller that keeps the records did not see the gap, and dates its end by the next cycle.
+	const minutes = total.uncertain_seconds / 60 / Number(total.vms);
+	assert.ok(minutes >= 10 && minutes < 12, `${minutes}`);
+});
+
 for (const [what, hosts, hasPercentage] of [
 	['the whole site has', ['n01', 'n02', 'n03', 'n04'], false],
 	['only the controllers have', [], true],

@@ -20,8 +20,15 @@ function datedGapOf(world: World) {
 	return hasBooted && sweep ? { ...gap, began: Math.min(gap.began, sweep.at) } : gap;
 }
 
+/** A controller whose agents were stopped has no gap. But one that has kept running begins the sweep when its gap ends. */
+function gapBeforeSweep({ unobserved = [] }: DowntimeIndex, world: World) {
+	const { at } = storedSweep(world) ?? {};
+	const isNew = at !== undefined && unobserved.every(({ until }) => until < at);
+	return isNew ? { began: at, ended: Math.max(at, world.now) } : undefined;
+}
+
 function withGap(index: DowntimeIndex, world: World): DowntimeIndex {
-	const { began, ended = 0 } = datedGapOf(world) ?? {};
+	const { began, ended = 0 } = datedGapOf(world) ?? gapBeforeSweep(index, world) ?? {};
 	if (began === undefined) return index;
 	const { unobserved: known = [], complete_from } = index;
 	// A controller has a gap for some minutes, in which that can grow.
@@ -57,7 +64,7 @@ export const withUnobservedTime = (index: DowntimeIndex, records: DowntimeRecord
 	withUndatedOutage(withGap(index, world), records, world);
 
 /** Changes when `withUnobservedTime` has a new gap to note. */
-export function unobservedSeconds(world: World): number {
+export function unobservedKeyOf(world: World): string {
 	const { began = 0, ended = 0 } = datedGapOf(world) ?? {};
-	return Math.round((ended - began) / 1000);
+	return `${Math.round((ended - began) / 1000)} ${storedSweep(world)?.at}`;
 }

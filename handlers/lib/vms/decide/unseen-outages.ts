@@ -38,7 +38,7 @@ import { followsLossOfKv, lastHubGap, recentLossOfKv } from './unobserved.ts';
  * A controller whose agent was stopped records none either. So one gap is enough if it has not cost this
  * controller its view, as when the hub had no leader.
  */
-export function unobservedGap(world: World, outage: HubOutage | null = world.hubOutage) {
+export function unobservedGap(world: World, outage: HubOutage | null = null) {
 	const { hub } = world.settings;
 	const views = liveViews(world);
 	const withGap = views.filter(([, { gaps }]) => gaps[hub]?.length);
