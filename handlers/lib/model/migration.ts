@@ -136,6 +136,6 @@ export const hasMoveFailed = (record: Migration): boolean =>
 export const hasArrived = ({ status }: Migration): boolean =>
 	['completed', 'done', 'finished', 'confirmed'].includes(status);
 
-/** A failure of its host can have interrupted it only if it has just ended. */
+/** Whether Nova does no more for this migration. A resize that is `finished` still awaits its confirmation. */
 export const hasMoveEnded = (record: Migration): boolean =>
 	['completed', 'reverted'].includes(record.status) || hasMoveFailed(record);

@@ -11,7 +11,7 @@ import type { EpochMs } from '../../base/time.ts';
 import { standingProofOf } from '../../decide/host/fencing-status.ts';
 import { hasReachedDestination } from '../../decide/incident/evacuations.ts';
 import { isEvacuating } from '../../model/incident.ts';
-import { keepsLocalDisks, type Settings } from '../../model/settings.ts';
+import type { Settings } from '../../model/settings.ts';
 import { isAcknowledged, recoveryOf } from '../../model/stored-vm-lists.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
@@ -38,10 +38,18 @@ import { hostByNovaName } from './stray-guests.ts';
  * Whether a setting asks for this VM's start. `evacuate_vms: auto` also finishes Masakari's moves, and starts
  * the VMs that have waited for their host to keep their disks.
  */
-export const isStartEnabled = (vm: ListedVm, list: VmList, settings: Settings): boolean =>
+export const isStartEnabled = (
+	vm: ListedVm,
+	list: VmList,
+	settings: Settings,
+	keepsDisks: boolean | undefined,
+): boolean =>
 	!!settings.startsVms ||
 	(!!settings.evacuatesVms && !!(vm.is_stopped_by_masakari || vm.is_stranded)) ||
-	(keepsLocalDisks(settings) && !!vm.is_unprotected && hasLocalDisk(vm, list));
+	(!!settings.evacuatesVms && !!keepsDisks && !!vm.is_unprotected && hasLocalDisk(vm, list));
+
+const hasKeptDisks = ({ host }: HostFacts, list: VmList, { stored }: World) =>
+	recoveryOf(host, list, stored)?.record.keeps_disks;
 
 /** Whether Nova shows that the VM is down because of the outage, or because of its recovery. */
 export function isStoppedByOutage(vm: ListedVm): boolean {
@@ -121,7 +129,8 @@ export const startObjections = (facts: HostFacts, list: VmList, world: World) =>
 /** Whether VMs of the host are down, and each is starting, or is about to be started by hostmonitor. */
 export function areBeingStarted(facts: HostFacts, list: VmList, world: World): boolean {
 	const isNext = (vm: ListedVm) =>
-		isStartEnabled(vm, list, world.settings) && objectionTo(vm, { facts, list }, world) === null;
+		isStartEnabled(vm, list, world.settings, hasKeptDisks(facts, list, world)) &&
+		objectionTo(vm, { facts, list }, world) === null;
 	const down = downVmsOf(list);
 	const isStarting = (vm: ListedVm) =>
 		vm.state === 'stopped' ? isNext(vm) : vm.state === 'starting';
@@ -129,12 +138,11 @@ export function areBeingStarted(facts: HostFacts, list: VmList, world: World): b
 }
 
 /** Returns the stopped VMs whose start a setting asks for. */
-export const startCandidates = (
-	{ facts, list }: ReadHost,
-	{ settings, stored }: World,
-): ListedVm[] =>
+export const startCandidates = ({ facts, list }: ReadHost, world: World): ListedVm[] =>
 	stoppedVmsOf(list).filter(
-		(vm) => isStartEnabled(vm, list, settings) && !isAcknowledged(facts.host, list, stored),
+		(vm) =>
+			isStartEnabled(vm, list, world.settings, hasKeptDisks(facts, list, world)) &&
+			!isAcknowledged(facts.host, list, world.stored),
 	);
 
 /** Returns what `restart-vms` would do with a VM. KV stands in for its readings of Masakari and the BMC. */

@@ -205,7 +205,9 @@ function isDrainedAfter(
 	{ recovery }: Circumstances,
 ): boolean {
 	if (recovery !== 'none') return false;
-	const isDisabled = disabledByOperator(service, undefined) !== undefined;
+	// Masakari does not disable a host whose disks were kept. Only our forcing it down shows that it awaits its return.
+	const isOnlyForcedDown = service.isEnabled && service.isForcedDown;
+	const isDisabled = isOnlyForcedDown || disabledByOperator(service, undefined) !== undefined;
 	if (awaitsListing(last)) return isDisabled && listed.length === 0 && !onHost.some(hasIdleGuest);
 	return !!last.is_drained && (isDisabled || !service.isUp);
 }

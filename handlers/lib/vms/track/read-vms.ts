@@ -138,9 +138,13 @@ const maxRereadLogs = 16;
  * Returns the VMs that `start_vms` may start next. Their action logs are read again, because an
  * owner may have asked for a stop meanwhile.
  */
-const nextToStart = (list: VmList, { settings }: ReadContext): string[] =>
+const nextToStart = (
+	list: VmList,
+	{ settings }: ReadContext,
+	{ keepsDisks }: Circumstances,
+): string[] =>
 	(list.vms ?? [])
-		.filter((vm) => isStartEnabled(vm, list, settings) && isStoppedByOutage(vm))
+		.filter((vm) => isStartEnabled(vm, list, settings, keepsDisks) && isStoppedByOutage(vm))
 		.sort((a, b) => (a.tries ?? 0) - (b.tries ?? 0))
 		.slice(0, maxRereadLogs)
 		.map(({ id }) => id);
@@ -217,7 +221,7 @@ export async function readVms(
 		elsewhere,
 	};
 	const logged = new Set([
-		...nextToStart(list, context),
+		...nextToStart(list, context, circumstances),
 		...logsToRead(list, reading, circumstances),
 		...departures.filter(mayShowReplay(list, found.service, circumstances)).map(({ vm }) => vm),
 	]);
