@@ -8,6 +8,7 @@ import { explain } from '#cli/operate/explain.ts';
 import { recover } from '#cli/operate/recover.ts';
 import { status } from '#cli/operate/status/command.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
+import { hostNames } from '#test/simulated/scenarios/scenario.ts';
 import { startCloud } from './operated-cloud.ts';
 
 const failedAt = 20;
@@ -105,6 +106,59 @@ test("of a rack's two commands, only the one whose hosts have local disks has --
 	assert.match(page.text, /recover n03 --is-off --reason "TEXT" --yes/);
 });
 
+test("a group's recover leaves out a host that has only local disks, and says so", async () => {
+	const { page } = await afterPage(
+		(cloud) => {
+			for (const vm of cloud.nova.vmsOn('n03')) vm.hasLocalDisk = true;
+			cut(['n01', 'n02', 'n03'], 'storage')(cloud);
+		},
+		{},
+		9,
+	);
+	assert.match(page.text, /leaves out n03, .* recover n01 n02 --power-off --reason "TEXT"$/);
+});
+
+test('status --all fills each command of a large group with its own hosts', async () => {
+	const hosts = hostNames(120).slice(0, 52);
+	const [answering, silent] = [hosts.slice(0, 50), hosts.slice(50)];
+	const { run, wait } = await afterPage(
+		(cloud) => {
+			cloud.power.hasEntry = (host) => !silent.includes(host);
+			for (const host of hosts) hang(host)(cloud);
+		},
+		{},
+		120,
+	);
+	await wait(60);
+	const text = oneLine((await run(status, '--all')).text);
+	assert.ok(text.includes(`recover ${answering.join(' ')} --power-off`), text);
+	assert.ok(text.includes(`recover ${silent.join(' ')} --is-off`), text);
+});
+
+test("a group's restart-vms has --is-off only for the hosts that an operator has seen off", async () => {
+	const [answering, silent] = [
+		['n01', 'n02', 'n03'],
+		['n04', 'n05'],
+	];
+	const { cloud, pages, run, until } = await afterPage(
+		(cloud) => {
+			cloud.power.hasEntry = (host) => !silent.includes(host);
+			cloud.engine.isAway = true;
+			for (const host of [...answering, ...silent]) cloud.machine(host).fail('off', failedAt);
+		},
+		{},
+		12,
+	);
+	assert.ok((await run(recover, `${answering.join(' ')} --reason paged`)).ok);
+	assert.ok((await run(recover, `${silent.join(' ')} --is-off --reason paged`)).ok);
+	await until(() => cloud.masakari.rows.length === 5);
+	await until(() => pages().some(({ text }) => /restart-vms/.test(text)));
+	const text = pages()
+		.map(({ text }) => text)
+		.join('\n');
+	assert.match(text, /restart-vms n01 n02 n03\. .* restart-vms n04 n05 --is-off$/m);
+});
+
 test('a host that can no longer be drained pages again, with a power-off', async () => {
 	const { cloud, page, pages, until } = await afterPage(cut(['n01'], 'tenant'));
 	assert.match(page.text, /hostmonitor drain n01/);
@@ -125,7 +179,7 @@ for (const [bond, other] of [
 			storage: agentOf('storage'),
 		};
 		const { page } = await afterPage(cut(['n01'], bond), { networks });
-		assert.match(page.parts?.next ?? '', /power n01 off, so that they can be evacuated\.$/);
+		assert.match(page.parts?.next ?? '', /power n01 off, so that they can be evacuated[ .]/);
 	});
 
 test('hosts with local disks are one note in status, and no warning', async () => {

@@ -2,7 +2,7 @@
 
 import { shorten, shortenMessage } from '#core/messages/text.ts';
 import { maxGroupMessageLength, maxMessageLength } from '../../messages/groups.ts';
-import { lineOf } from '../../messages/parts.ts';
+import { lineOf, withoutCutSentence } from '../../messages/parts.ts';
 import type { CycleStamp, QueuedEvent } from '../../model/event.ts';
 import { announcementFieldsOf } from './announcements.ts';
 import type { EventObservation } from './observation.ts';
@@ -31,7 +31,9 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		code,
 		text: parts ? lineOf(parts, maxLength) : shortenMessage(trigger, maxLength),
 		fix,
-		...(parts && { parts: { ...parts, evidence: shorten(parts.evidence, maxLength) } }),
+		...(parts && {
+			parts: { ...parts, evidence: withoutCutSentence(shorten(parts.evidence, maxLength)) },
+		}),
 		state: minDurationMs || isGrowing ? 'young' : 'due',
 		at: now,
 		seen_at: now,
