@@ -6,8 +6,10 @@ import { acknowledge } from '#cli/operate/acknowledge.ts';
 import { drain } from '#cli/operate/drain/command.ts';
 import { explain } from '#cli/operate/explain.ts';
 import { recover } from '#cli/operate/recover.ts';
+import { restartVms } from '#cli/operate/restart-vms/command.ts';
 import { status } from '#cli/operate/status/command.ts';
 import type { Cloud } from '#cli/simulator/cloud.ts';
+import { evacuate } from '#cli/simulator/evacuation.ts';
 import { hostNames } from '#test/simulated/scenarios/scenario.ts';
 import { startCloud } from './operated-cloud.ts';
 
@@ -157,6 +159,20 @@ test("a group's restart-vms has --is-off only for the hosts that an operator has
 		.map(({ text }) => text)
 		.join('\n');
 	assert.match(text, /restart-vms n01 n02 n03\. .* restart-vms n04 n05 --is-off$/m);
+});
+
+test('VMs that somebody else has evacuated and that are stopped get restart-vms, and no repair of their host', async () => {
+	const { cloud, own, pages, run, until } = await afterPage(withoutBmcs(hang('n01')));
+	cloud.machine('n01').enter('off');
+	await until(() => !cloud.nova.isUp('n01'));
+	for (const vm of own) evacuate(cloud.nova, vm, 'admin');
+	await until(() => own.every(({ host }) => host !== 'n01'));
+	for (const vm of own) cloud.nova.stopVm(vm, 'guest');
+	await until(() => pages().some(({ code }) => code === 'vms-stopped'));
+	const { next } = pages().find(({ code }) => code === 'vms-stopped')?.parts ?? {};
+	assert.match(next ?? '', /^make sure that n01 is off .* restart-vms n01 --is-off$/);
+	assert.ok((await run(restartVms, argumentsOf(next))).ok);
+	await until(() => own.every(({ state }) => state === 'active'));
 });
 
 test('a host that can no longer be drained pages again, with a power-off', async () => {

@@ -6,6 +6,7 @@
 import { timersMs } from '#core/model/timers.ts';
 import type { World } from '#core/model/world.ts';
 import { storedSweep } from '#core/vms/decide/sweep.ts';
+import { followsLossOfKv } from '#core/vms/decide/unobserved.ts';
 import { haveControllersBooted, unobservedGap } from '#core/vms/decide/unseen-outages.ts';
 import type { DowntimeIndex, DowntimeRecord, DowntimeRecords } from '../../model/downtime.ts';
 import { withLoss } from './folder-index.ts';
@@ -22,9 +23,12 @@ function datedGapOf(world: World) {
 
 /** A controller whose agents were stopped has no gap. But one that has kept running begins the sweep when its gap ends. */
 function gapBeforeSweep({ unobserved = [] }: DowntimeIndex, world: World) {
-	const { at } = storedSweep(world) ?? {};
-	const isNew = at !== undefined && unobserved.every(({ until }) => until < at);
-	return isNew ? { began: at, ended: Math.max(at, world.now) } : undefined;
+	const sweep = storedSweep(world);
+	if (!sweep || followsLossOfKv(sweep, world)) return undefined;
+	const { at, until = Infinity } = sweep;
+	const ended = Math.min(world.now, until - timersMs.lastPowerStateSync);
+	const isNoted = unobserved.some((gap) => gap.until >= at);
+	return isNoted ? undefined : { began: at, ended: Math.max(at, ended) };
 }
 
 function withGap(index: DowntimeIndex, world: World): DowntimeIndex {
