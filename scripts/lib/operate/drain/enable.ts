@@ -37,7 +37,7 @@ function expectedError(error: unknown): HostmonitorError {
 
 /**
  * Waits for those of the hosts that `drain` has disabled, and that may be booting. Their maintenance protects
- * them meanwhile. The others are not awaited, so that `--clear` releases a failed host at once.
+ * them meanwhile. The others are not awaited, because one of them may have failed, and wait for its release.
  */
 export async function awaitDrainedHosts(hosts: readonly string[], waiter: Waiter, stored: Stored) {
 	const drained = hosts.filter((host) => isUnfinished(stored.annotations.drains[host]?.value));
@@ -77,7 +77,6 @@ export async function enableDrainedHosts(
 		let why = isDisabled ? (host ? whyStaysDisabled(host) : 'Nova does not list it.') : null;
 		if (host && !whyStaysDisabled(host) && !isDryRun) {
 			const enable = async () => {
-				// `status` names a disabled host only while its drain is open.
 				if (isDisabled) await askNova(waiter, (nova) => nova.enable(host.service));
 				if (isOpen)
 					await noteDrainIsOver(name, endOfDrain(drain, host.service, all.world.now), waiter);

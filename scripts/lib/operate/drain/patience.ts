@@ -9,7 +9,7 @@ import type { NovaResult } from '#core/io/openstack/nova-result.ts';
 import type { Call } from '../../cli/command.ts';
 import type { OperatorContext } from '../../cli/operator.ts';
 import type { ComputeHosts } from './decide/obstacles.ts';
-import { answerOf, readComputeHosts } from './read-hosts.ts';
+import { answerOf, NovaRefusal, readComputeHosts } from './read-hosts.ts';
 
 export const patienceSeconds = 300;
 const retryMs = 5000;
@@ -22,7 +22,7 @@ export interface Waiter {
 
 const mayPass = (error: unknown): error is Error =>
 	[ConsulError, MasakariError, WriteError].some((kind) => error instanceof kind) &&
-	!(error instanceof CredentialsError);
+	![CredentialsError, NovaRefusal].some((kind) => error instanceof kind);
 
 /**
  * Repeats `attempt` while a service fails, or while `whyAgain` objects to its result. In the end it throws the
@@ -52,15 +52,10 @@ export async function patiently<T>(
 	}
 }
 
-/** Returns Nova's answer. A refusal, such as a 403, will not change, and is not waited out. */
-export async function askNova<T>(
+export const askNova = <T>(
 	waiter: Waiter,
 	request: (nova: Nova) => Promise<NovaResult<T>>,
-): Promise<T> {
-	const whyAgain = (result: NovaResult<T>) =>
-		result.ok || [400, 401, 403].includes(result.status ?? 500) ? null : result.error;
-	return answerOf(await patiently(waiter, () => request(waiter.nova), whyAgain));
-}
+): Promise<T> => patiently(waiter, async () => answerOf(await request(waiter.nova)));
 
 /** Once a Consul server is back, it shows healthy hosts as down until their agents have joined it again. */
 const rejoinSeconds = 120;

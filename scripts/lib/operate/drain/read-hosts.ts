@@ -12,10 +12,14 @@ import { servicesOfHosts } from '#core/observe/nova.ts';
 import { observe } from '#core/observe/observe.ts';
 import type { ComputeHosts } from './decide/obstacles.ts';
 
+/** Such an answer of Nova will not change, and is not waited out. */
+export class NovaRefusal extends MasakariError {}
+
 /** Returns the value of an answer of Nova, or throws. */
 export function answerOf<T>(result: NovaResult<T>): T {
 	if (result.ok) return result.value;
-	throw new MasakariError(result.error);
+	const isRefusal = [400, 401, 403].includes(result.status ?? 500);
+	throw new (isRefusal ? NovaRefusal : MasakariError)(result.error);
 }
 
 export async function readComputeHosts(

@@ -39,6 +39,6 @@ export async function readServedVolumesLines(
 		if (hold?.kind !== 'serves-volumes') return [];
 		if (hold.isUnknown)
 			return `${host} may serve the volumes of Cinder's backend ${hold.backend}, which shows no pool, so it is not ready for a reboot even without VMs. Start that cinder-volume. If that backend no longer exists, remove its service with \`cinder-manage service remove\`.`;
-		return `${host} serves the volumes of Cinder's backend ${hold.backend}, so it is not ready for a reboot even without VMs. First migrate those volumes, or stop the VMs that use them, on any host.`;
+		return `${host} serves the volumes of Cinder's backend ${hold.backend}, so it is not ready for a reboot even without VMs. First migrate those volumes, or stop the VMs that use them, on any host. If that backend no longer exists, see docs/runbook.md#block-unsafe.`;
 	});
 }
