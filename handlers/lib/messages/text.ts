@@ -165,8 +165,6 @@ const blocklistEntry = (address: string): string =>
  */
 export const fixes = {
 	recover: ({ name }: Named) => `hostmonitor recover ${shellQuote(name)} --reason "TEXT"`,
-	recoverConfirmedOff: ({ name }: Named) =>
-		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,
 	setMaintenance: ({ name }: Named) =>
 		`hostmonitor maintenance ${shellQuote(name)} --for 4h --reason "TEXT"`,
 	drain: ({ name }: Named) => `hostmonitor drain ${shellQuote(name)} --reason "TEXT"`,

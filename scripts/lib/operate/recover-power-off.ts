@@ -2,7 +2,7 @@
 
 import { seenOffText } from '#checks/messages/parts.ts';
 import { isBlockable } from '#core/decide/fencing/block-address.ts';
-import { fixes } from '#core/messages/text.ts';
+import { shellQuote } from '#core/messages/text.ts';
 import type { HostFacts, SharedWorld } from '#core/model/world.ts';
 
 /** Whether the request that the command has just stored leads to a power-off. */
@@ -16,6 +16,7 @@ export function powerOffRefusals(hosts: readonly HostFacts[], world: SharedWorld
 		const lacksBmc = hostsWithoutBmc?.has(host) && !isBlockable(host, world);
 		const obstacle = lacksBmc ? 'fencing.yaml lists no BMC for it' : powerOffObstacles?.get(host);
 		if (obstacle === undefined) return [];
-		return `hostmonitor cannot power ${name} off: ${obstacle}. Next: correct fencing.yaml on every controller. Or cut its power, and leave it off. ${seenOffText(name)}, run: ${fixes.recoverConfirmedOff({ name })}`;
+		const keepsDisks = world.stored.recover[host]?.value.keeps_disks;
+		return `hostmonitor cannot power ${name} off: ${obstacle}. Next: correct fencing.yaml on every controller. Or cut its power, and leave it off. ${seenOffText(name)}, run: hostmonitor recover ${shellQuote(name)} --is-off${keepsDisks ? ' --keep-disks' : ''} --reason "TEXT"`;
 	});
 }

@@ -8,6 +8,7 @@ import { type Finding, levels } from '#checks/model/finding.ts';
 import { stepOf } from '#checks/report/answers/step.ts';
 import { gates } from '#core/decide/gates/gates.ts';
 import type { Hold } from '#core/model/hold.ts';
+import { keepsLocalDisks, type Settings } from '#core/model/settings.ts';
 import { timers } from '#core/model/timers.ts';
 import { planAfter } from '../simulator/idle-cycles.ts';
 import type { Failure } from './failures.ts';
@@ -203,6 +204,23 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 	return outcome(waitingKind, lost.some((network) => readErrors[network]) ? 'blind' : null);
 }
 
+/** With `vm_disks: ask`, a rehearsed host has both kinds of VM if its local disks are kept, and otherwise only local ones. */
+export function recoverArguments(
+	kind: keyof typeof recoverOptions,
+	reason: string,
+	settings: Settings,
+) {
+	const keepsDisks = keepsLocalDisks(settings);
+	const losesDisks = settings.holdsForDisks && !keepsDisks;
+	return [
+		...recoverOptions[kind],
+		...(keepsDisks ? ['--keep-disks'] : []),
+		'--reason',
+		reason,
+		...(losesDisks ? ['--yes'] : []),
+	];
+}
+
 /** Returns the action that the alert of one of these hosts advises. `--is-off` comes first, because it suits all. */
 function advisedFor(hosts: readonly string[], { testbed }: ActiveRun) {
 	const plan = testbed.firstWorkingController?.lastPlan;
@@ -243,8 +261,7 @@ async function runOperatorAction(
 	if (kind === 'recoverOff' || isByHand) await cutPower(hosts, run);
 	if (kind === 'switchOff') testbed.switchOff(hosts);
 	else if (kind !== 'repair') {
-		const options = [...recoverOptions[kind], '--reason', 'a rehearsal'];
-		if (testbed.input.settings.holdsForDisks) options.push('--yes');
+		const options = recoverArguments(kind, 'a rehearsal', testbed.input.settings);
 		testbed.startRecoverCommand([...options, '--', ...hosts], (text) => {
 			refusal = text;
 		});
