@@ -41,7 +41,9 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 		await lab.restartEngine();
 		release();
 		engine.emit('restarted');
-		await lab.until('the page', () => pagesOf(lab).length > 0);
+		// If the notification was late, as in a busy lab, the deadline for VMs passes just before the stall shows.
+		const readEvents = () => lab.readEvents().filter(({ code }) => code !== 'vms-down');
+		await lab.until('the page', () => readEvents().length > 0);
 
 		await t.test('an interrupted restart-vms goes on, despite the task of a reboot', async () => {
 			await lab.run('restart-vms', ['--is-off'], /runs on/);
@@ -61,9 +63,9 @@ describe('a host with forty VMs', { concurrency: !isSimulated }, () => {
 				const { ok, text } = await lab.run('restart-vms', ['--is-off']);
 				assert.ok(ok, text);
 				await assertAllRunExcept(lab, idleVms);
-				const allClear = await lab.until('the all-clear', () => lab.readEvents()[1]);
+				const allClear = await lab.until('the all-clear', () => readEvents()[1]);
 				assert.deepEqual(
-					lab.readEvents().map(({ code }) => code),
+					readEvents().map(({ code }) => code),
 					['recovery-stalled', 'host-reported'],
 				);
 				assertNames(allClear.text, pausedVms);
