@@ -140,7 +140,6 @@ describe('after the death of a host', { concurrency: true }, () => {
 		await runPrintedDeletion(site, text);
 		assert.ok(!(await readQueues(site)).has('compute.s2'));
 		await lab.request('db', 'resetState');
-		assert.ok((await lab.run('restart-vms', ['--yes'])).ok);
 		await untilGuests(lab, 's1');
 	});
 
