@@ -72,6 +72,8 @@ export class Fixes {
 		this.#since = new Map();
 		for (const { level, host, fix, code } of findings) {
 			if (level !== 2 || host === null || fix === null) continue;
+			// That command only makes the check of a cable safe, and brings no VM back.
+			if (code === 'host-flapping') continue;
 			const key = `${host} ${fix}`;
 			const since = before.get(key) ?? now;
 			this.#since.set(key, since);

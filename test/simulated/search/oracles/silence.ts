@@ -92,8 +92,9 @@ const joinsPagedGroup = (
 function isShownOnlyByNova(world: World, { vm, host, since }: Outage): boolean {
 	const { history, events } = world;
 	if (outagesOf(world, host).length === 0) {
-		// A resize between two working hosts stops halfway without RabbitMQ.
-		if (vm.task?.startsWith('resize_') && history('rabbitmq-away').isTrue) return true;
+		// A resize between two working hosts stops halfway without RabbitMQ, or without their cell.
+		const isBusAway = history('rabbitmq-away').isTrue || history('cell-down', host).isTrue;
+		if (vm.task?.startsWith('resize_') && isBusAway) return true;
 		return !!vm.hasHadReplay && !history('vms-readable').isTrue;
 	}
 	// The host has stopped and booted while Consul had no leader. Operators must know that Nova is away.
