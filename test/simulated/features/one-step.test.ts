@@ -195,7 +195,10 @@ for (const [bond, other] of [
 			storage: agentOf('storage'),
 		};
 		const { page } = await afterPage(cut(['n01'], bond), { networks });
-		assert.match(page.parts?.next ?? '', /power n01 off, so that they can be evacuated[ .]/);
+		assert.match(
+			page.parts?.next ?? '',
+			/power n01 off, so that they can be evacuated \(evacuating erases local disks\)\.$/,
+		);
 	});
 
 test('hosts with local disks are one note in status, and no warning', async () => {

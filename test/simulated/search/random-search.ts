@@ -24,7 +24,7 @@ export async function searchRandomly(
 	for await (const outcome of explore(seed, count, (story) => workers.run(story))) {
 		let hasFailed = false;
 		for (const { harm, text } of outcome.played.violations) {
-			// One story in eight has such a harm, and shrinking it takes dozens of plays.
+			// One story in twenty has such a harm, and shrinking it takes dozens of plays.
 			if (isOnlyCounted({ harm, story: outcome.story })) continue;
 			const shrunk = await workers.run(outcome.story, { shrinkTo: harm });
 			const found = { harm, text, story: shrunk.story };
